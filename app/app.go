@@ -182,6 +182,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Gateway:      gw,
 		Fleet:        cluster,
 		Forecasts:    analysis.Forecasts(),
+		MissingPlan:  callers.DescribeMissingPlan,
 		OverLimit:    func() []overview.Key { return live.Board().OverLimit() },
 		Anomalies:    analysis.Anomalies,
 		ControlStore: store.Self,

@@ -134,6 +134,7 @@ func (p *Pool) recoverLocked(e *Endpoint, now mono.Time) {
 	}
 	e.onTrial.Store(false)
 	e.unreachable.Store(false)
+	e.outage.end()
 	p.rebuildLocked(now)
 }
 

@@ -317,7 +317,7 @@ const (
 // fail counts a failed attempt for the breaker and for passive health, and keeps both from shutting out the last endpoint.
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
-	e.outage.fail(now)
+	e.outage.fail(o == Unreachable || o == Fault, now)
 	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)} // without the method
 	f.page = cmp.Or(l.page, f.path)
 	f.served = &p.served

@@ -19,7 +19,10 @@ const (
 const (
 	// failureCountsFor is how long a failure shows that an idle endpoint is down. The rule WeirPoolDown has the same period.
 	failureCountsFor = 5 * time.Minute
-	// deadAfter is how many failures in a row show that an unreachable endpoint is down, even if it has no breaker.
+	// An outage of less than briefOutage may have been a restart, so its last failure counts only for briefCountsFor.
+	briefOutage    = 30 * time.Second
+	briefCountsFor = 15 * time.Second
+	// deadAfter is how many failures in a row show that an endpoint which doesn't respond is down, even if it has no breaker.
 	deadAfter = 5
 )
 
@@ -27,14 +30,36 @@ const (
 type outage struct {
 	failures    atomic.Int64
 	first, last atomic.Int64 // mono.Time, or 0
+	isSilent    atomic.Bool  // whether the last one was a connection that failed or broke
+}
+
+// isRecent reports whether the last failure still says something about an endpoint that has been idle since.
+func (o *outage) isRecent(now mono.Time) bool {
+	first, last := mono.Time(o.first.Load()), mono.Time(o.last.Load())
+	if last.Sub(first) < briefOutage {
+		return now.Sub(last) < briefCountsFor
+	}
+	return now.Sub(last) < failureCountsFor
 }
 
 func (o *outage) begin(now mono.Time) { o.first.CompareAndSwap(0, int64(now)) }
 
-func (o *outage) fail(now mono.Time) {
+func (o *outage) end() {
+	o.first.Store(0)
+	o.last.Store(0)
+	o.failures.Store(0)
+}
+
+func (o *outage) fail(isSilent bool, now mono.Time) {
+	// A stray failure on an idle endpoint is not the start of this outage.
+	last := mono.Time(o.last.Load())
+	if isOld := last != 0 && now.Sub(last) >= failureCountsFor; isOld && o.failures.Load() < deadAfter {
+		o.first.Store(0)
+	}
 	o.begin(now)
 	o.last.Store(int64(now))
 	o.failures.Add(1)
+	o.isSilent.Store(isSilent)
 }
 
 // noteResponse ends the endpoint's outage, unless the response leaves it shut out.
@@ -42,7 +67,7 @@ func (l *Lease) noteResponse(now mono.Time) {
 	o := &l.e.outage
 	switch {
 	case l.counts:
-		o.fail(now)
+		o.fail(false, now)
 	case o.first.Load() == 0:
 	case !l.forced && l.e.breaker.State() == BreakerStateOpen: // The request was sent before the breaker opened.
 	default:
@@ -62,8 +87,8 @@ func (e *Endpoint) verdictLocked(state string) string {
 	now, failedAt := e.pool.hooks.Now(), mono.Time(e.outage.last.Load())
 	isClosed := e.breaker.State() == BreakerStateClosed
 	isShutOut := !isClosed && now < mono.Time(e.breaker.until.Load())
-	failedLately := failedAt != 0 && (isShutOut || now.Sub(failedAt) < failureCountsFor)
-	isDead := e.unreachable.Load() && e.outage.failures.Load() >= deadAfter
+	failedLately := failedAt != 0 && (isShutOut || e.outage.isRecent(now))
+	isDead := e.outage.isSilent.Load() && e.outage.failures.Load() >= deadAfter
 	switch {
 	case failedLately && (isDead || !isClosed):
 		return VerdictDown

@@ -27,12 +27,30 @@ func TestEndpointWithoutProbesIsDownWhileItKeepsFailing(t *testing.T) {
 		if got := p.Stats().Endpoints[0].FailingSince; got != second(1) {
 			t.Errorf("%s: the outage begins at %v, want its first failure", name, got)
 		}
-		expect(290, true)
-		expect(310, false) // The pool is idle.
-		respond(p, 1, Unreachable, 311)
-		expect(311, true)
-		respond(p, 1, Success, 400)
-		expect(400, false)
+		expect(100, false) // It may have been a restart.
+		respond(p, 1, Unreachable, 101)
+		expect(101, true)
+		expect(390, true)
+		expect(410, false) // The pool is idle.
+		respond(p, 1, Unreachable, 411)
+		expect(411, true)
+		respond(p, 1, Success, 500)
+		expect(500, false)
+	}
+}
+
+func TestEndpointThatResetsEveryConnectionIsDown(t *testing.T) {
+	p := newPool(t, Config{Endpoints: hosts(1), Breaker: testBreaker()}, Hooks{Now: func() mono.Time { return second(2) }})
+	for range deadAfter {
+		respond(p, 1, Fault, 1)
+	}
+	if s := p.Stats(); !s.IsDown() {
+		t.Errorf("the endpoint is %s after %d resets in a row", s.Endpoints[0].Verdict, deadAfter)
+	}
+	respond(p, 1, Success, 2)
+	respond(p, 1, Fault, 2)
+	if s := p.Stats(); s.IsDown() {
+		t.Error("the pool is down although it has served a request between the resets")
 	}
 }
 

@@ -30,10 +30,15 @@ func (r *statusReport) printPermits(w *table) {
 	}
 }
 
-// tenantRows lists a pool's tenants, the most refused first. Not every pool measures their work.
+// tenantRows lists a pool's tenants by their share of the work or of the refusals, whichever is larger.
 func tenantRows(name string, tenants []pool.TenantView) (rows [][]any) {
-	byRefusals := func(a, b pool.TenantView) int { return cmp.Compare(b.Refused, a.Refused) }
-	for _, t := range slices.SortedStableFunc(slices.Values(tenants), byRefusals) {
+	refused := 0.0
+	for _, t := range tenants {
+		refused += t.Refused
+	}
+	weight := func(t pool.TenantView) float64 { return max(t.Share, t.Refused/max(1, refused)) }
+	byWeight := func(a, b pool.TenantView) int { return cmp.Compare(weight(b), weight(a)) }
+	for _, t := range slices.SortedStableFunc(slices.Values(tenants), byWeight) {
 		share, permits := "-", "-"
 		if t.Permits > 0 {
 			share, permits = workShare(t), fmt.Sprintf("%.1f", t.Permits)

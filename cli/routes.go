@@ -66,7 +66,7 @@ func (r *routesReport) print(out io.Writer, now time.Time) error {
 		certificates = append(certificates, []any{listCell(c.Names), expiry(c.Expires, now), cmp.Or(c.File, "ACME")})
 	}
 	w := newTable(out)
-	w.block(routes, "ROUTE", "MATCH", "DESTINATION", "AUTH", "POLICIES", "MEDIAN", "P99", "LIMITED", "FAILED", "SHED")
+	w.block(routes, "ROUTE", "MATCH", "DESTINATION", "AUTH", "POLICIES", "MEDIAN", "P99", "ABANDONED", "LIMITED", "FAILED", "SHED")
 	w.block(listeners, "LISTENER", "ADDRESS", "PROTOCOLS", "CONNECTIONS")
 	w.block(certificates, "CERTIFICATE", "EXPIRES", "SOURCE")
 	return w.flush()
@@ -80,9 +80,9 @@ func routeRow(r *explain.RouteView) []any {
 	destination := strings.Trim(printable.List(r.Pools, namesInCell)+", "+r.Answers, ", ")
 	row := []any{r.Name, match, destination, listCell(r.Auth), listCell(r.Policies)}
 	if r.Recent == nil {
-		return append(row, "-", "-", "-", "-", "-")
+		return append(row, "-", "-", "-", "-", "-", "-")
 	}
-	return append(row, waitCell(r.Recent.P50), waitCell(r.Recent.P99), r.Recent.Limited, r.Recent.Failed, r.Recent.Shed)
+	return append(row, waitCell(r.Recent.P50), waitCell(r.Recent.P99), r.Recent.Abandoned, r.Recent.Limited, r.Recent.Failed, r.Recent.Shed)
 }
 
 func listCell(names []string) string { return cmp.Or(printable.List(names, namesInCell), "-") }

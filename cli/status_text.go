@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/gateway/pool"
 	"weir/internal/api"
 	"weir/internal/observe/sink"
 	"weir/overview"
@@ -105,6 +106,9 @@ func (r *statusReport) printDetails(w *table) {
 		}
 	}
 	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
+	if r.hasPeers() && len(servers) > 0 {
+		w.linef("the endpoints' numbers are this gateway's")
+	}
 	for _, p := range r.Pools {
 		if p.Pause != nil {
 			w.linef("pool %s is paused: %s", p.Name, pauseLine(p.Pause))
@@ -125,6 +129,11 @@ func (r *statusReport) printDetails(w *table) {
 		w.linef("%s: lag %s, %d pending, %d dropped, last success %s", sink.Title(s.Name), readableMS(1000*s.LagSeconds), s.Pending,
 			s.Dropped, last)
 	}
+}
+
+// hasPeers reports whether other gateways serve the same pools.
+func (r *statusReport) hasPeers() bool {
+	return slices.ContainsFunc(r.Pools, func(p pool.View) bool { return p.Queue.Fleet != nil && p.Queue.Fleet.Gateways > 1 })
 }
 
 // isIdleInternal reports whether a sink is one that weir sets up by itself, and nothing is wrong with it.

@@ -46,7 +46,8 @@ func (k *checker) checkAuth() {
 	for i := range k.c.Routes {
 		r, path := &k.c.Routes[i], fmt.Sprintf("routes[%d].", i)
 		if name := k.c.firstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
-			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated: list the route in a plan's `routes`, or move the condition to a policy", name)
+			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated%s", name,
+				inFile(": list the route in a plan's `routes`, or move the condition to a policy"))
 		}
 		if r.Auth != nil {
 			k.checkRouteAuth(r.Auth, path+"auth.")
@@ -146,7 +147,8 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 	}
 	for _, proof := range proofs {
 		if configured[proof] && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
-			k.fault(path+proof, "this section has no effect because `require` does not list %s: add that method to `require`, or remove the section", proof)
+			k.fault(path+proof, "this section has no effect because `require` does not list %s%s", proof,
+				inFile(": add that method to `require`, or remove the section"))
 		}
 	}
 	k.checkScopes(a, path)
@@ -162,7 +164,7 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 		k.checkTokenAuth(&a.JWT, path)
 	}
 	if a.Accepts("mtls") && !k.c.hasClientAuth(ClientAuth.verifies) {
-		k.fault(path+"require", "client certificates are not enabled; add `tls: {client_auth: {mode: request, ca: …}}`")
+		k.fault(path+"require", "client certificates are not enabled%s", inFile("; add `tls: {client_auth: {mode: request, ca: …}}`"))
 	}
 	if a.Accepts("basic") {
 		k.checkBasicAuth(a.Basic, path+"basic")
@@ -179,7 +181,7 @@ func (k *checker) checkScopes(a *RouteAuth, path string) {
 		}
 	}
 	if len(a.Scopes) > 0 && !a.Accepts("key") && !a.Accepts("jwt") && !k.faultyBelow(path+"require") {
-		k.fault(path+"scopes", "only API keys and JWTs have scopes: add `key` or `jwt` to `require`, or remove `scopes`")
+		k.fault(path+"scopes", "only API keys and JWTs have scopes%s", inFile(": add `key` or `jwt` to `require`, or remove `scopes`"))
 	}
 }
 
@@ -188,7 +190,8 @@ func (k *checker) checkAuthPlans(a *RouteAuth, path string) {
 	if a.AnonymousPlan != "" {
 		k.checkReference(path+"anonymous_plan", "plan", a.AnonymousPlan, &plans)
 		if !a.admitsAnonymous() {
-			k.fault(path+"anonymous_plan", "the route does not allow anonymous clients; add `optional: true`, or remove anonymous_plan")
+			k.fault(path+"anonymous_plan", "the route does not allow anonymous clients%s",
+				inFile("; add `optional: true`, or remove anonymous_plan"))
 		}
 	}
 	if a.DefaultPlan != "" {
@@ -210,7 +213,8 @@ func (k *checker) checkFieldName(path, name string) {
 func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 	issuers := namesOf(k.c.tokenIssuers(), func(s *Issuer) string { return s.Name })
 	if len(issuers.list) == 0 && !k.faultyBelow("jwt") && !k.faultyBelow("auth") {
-		k.fault(path+"require", "no JWT issuer is configured; add `auth: {issuers: [{name: …, issuer: https://…}]}` at the top level")
+		k.fault(path+"require", "no JWT issuer is configured%s",
+			inFile("; add `auth: {issuers: [{name: …, issuer: https://…}]}` at the top level"))
 		return
 	}
 	for i, claim := range t.Claims {
@@ -225,7 +229,7 @@ func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 
 func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 	if b == nil {
-		k.fault(path, "is missing; set `basic: {file: …}`, with a file from htpasswd -B")
+		k.fault(path, "is missing%s", inFile("; set `basic: {file: …}`, with a file from htpasswd -B"))
 		return
 	}
 	if strings.ContainsFunc(b.Realm, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
@@ -245,7 +249,7 @@ func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 
 func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 	if f == nil {
-		k.fault(path, "is missing; set `forward: {url: …}`")
+		k.fault(path, "is missing%s", inFile("; set `forward: {url: …}`"))
 		return
 	}
 	path += "."

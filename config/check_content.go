@@ -56,7 +56,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 		at := path + side.key
 		k.checkJSONTransform(side.t, at)
 		if !side.t.Empty() && r.respondsDirectly() {
-			k.fault(at, "the route responds directly, so there is no proxied body to transform: remove `json`")
+			k.fault(at, "the route responds directly, so there is no proxied body to transform%s", inFile(": remove `json`"))
 		}
 	}
 	if r.Response.JSON.Empty() {
@@ -88,7 +88,7 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 		switch {
 		case v.Path == "": // recorded as missing
 		case v.Value == "" && v.JSON == "":
-			k.fault(at, "the value is missing; set `value: TEXT` or `json: '1'` (use `json: '\"\"'` for an empty string)")
+			k.fault(at, "the value is missing%s", inFile("; set `value: TEXT` or `json: '1'` (use `json: '\"\"'` for an empty string)"))
 		case v.Value != "" && v.JSON != "":
 			k.fault(at+".json", "`value` and `json` are both set: remove one")
 		default:
@@ -172,13 +172,15 @@ func (k *checker) checkCompress(r *Route, path string) {
 		return
 	}
 	if r.respondsDirectly() {
-		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove `compress`")
+		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed%s", inFile(": remove `compress`"))
 	}
 	if len(c.Algorithms) == 0 {
-		k.fault(path+".algorithms", "is empty, so nothing is compressed; use one or more of %s, or `enabled: false`", strings.Join(compressAlgorithms, ", "))
+		k.fault(path+".algorithms", "is empty, so nothing is compressed%s",
+			inFile(fmt.Sprintf("; use one or more of %s, or `enabled: false`", strings.Join(compressAlgorithms, ", "))))
 	}
 	if len(c.Types) == 0 {
-		k.fault(path+".types", "is empty, so nothing is compressed; remove the key to use the default types, or set `enabled: false`")
+		k.fault(path+".types", "is empty, so nothing is compressed%s",
+			inFile("; remove the key to use the default types, or set `enabled: false`"))
 	}
 }
 
@@ -209,13 +211,15 @@ func (k *checker) checkCache(r *Route, path string) {
 		return
 	}
 	if r.respondsDirectly() {
-		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache: remove `cache`")
+		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache%s", inFile(": remove `cache`"))
 	}
 	if r.Rewrite.replacesGET() {
-		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove `cache` or `rewrite.method`", r.Rewrite.Method)
+		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached%s", r.Rewrite.Method,
+			inFile(": remove `cache` or `rewrite.method`"))
 	}
 	if !r.Match.takesGET() {
-		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached: remove `cache`, or add GET to match.methods")
+		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached%s",
+			inFile(": remove `cache`, or add GET to match.methods"))
 	}
 }
 
@@ -245,7 +249,7 @@ func (k *checker) applyAPI(r *Route, path string) {
 		}
 	}
 	if r.Pool == "" && len(r.Split) == 0 && !k.faultyBelow(path) {
-		k.fault(path+".api", "tokens are counted only in the responses of a pool: set `pool`, or remove `api`")
+		k.fault(path+".api", "tokens are counted only in the responses of a pool%s", inFile(": set `pool`, or remove `api`"))
 	}
 	if r.IgnoreBody {
 		k.fault(path+".ignore_body", "a route with `api` reads the body to estimate its tokens: remove ignore_body")

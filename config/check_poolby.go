@@ -9,16 +9,19 @@ import (
 func (k *checker) checkPoolBy(r *Route, path string) {
 	if r.PoolBy == "" {
 		if i := slices.IndexFunc(r.Split, func(s Split) bool { return s.For != nil }); i >= 0 {
-			k.fault(fmt.Sprintf("%s.split[%d].for", path, i), "the route does not specify a dimension to match these values against; set `pool_by: NAME`")
+			k.fault(fmt.Sprintf("%s.split[%d].for", path, i), "the route does not specify a dimension to match these values against%s",
+				inFile("; set `pool_by: NAME`"))
 		}
 		return
 	}
 	k.checkReference(path+".pool_by", "dimension", r.PoolBy, &k.known.dimensions)
 	if !slices.ContainsFunc(r.Split, func(s Split) bool { return s.For != nil }) && !k.faultyBelow(path+".split") {
-		k.fault(path+".pool_by", "no pool in `split` specifies which values of %s it serves; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`", r.PoolBy)
+		k.fault(path+".pool_by", "no pool in `split` specifies which values of %s it serves%s", r.PoolBy,
+			inFile("; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`"))
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.PoolBy) {
-		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s: add `auth`, with `optional: true` if the route is public", r.PoolBy)
+		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s%s", r.PoolBy,
+			inFile(": add `auth`, with `optional: true` if the route is public"))
 	}
 
 	entries := map[string]int{}
@@ -58,7 +61,8 @@ func (k *checker) checkPoolValues(path, dimension string, values []string) {
 		}
 		for i, value := range values {
 			if value != d.Default && !slices.Contains(*d.Values, value) {
-				k.fault(fmt.Sprintf("%s[%d]", path, i), "the dimension %s can never be %s: add this value to the dimension's `values` list", d.Name, quote(value))
+				k.fault(fmt.Sprintf("%s[%d]", path, i), "the dimension %s can never be %s%s", d.Name, quote(value),
+					inFile(": add this value to the dimension's `values` list"))
 			}
 		}
 	}

@@ -16,7 +16,8 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.routePath = r.Match.Path
 	k.checkRouteListeners(r.Match.Listeners, path+".match.listeners")
 	if m := &r.Match; m.Internal != nil && *m.Internal && len(m.Listeners) == 0 && !k.faultyBelow(path+".match.listeners") {
-		k.fault(path+".match.internal", "every listener serves the route, so it is not internal: add `listeners`, or remove `internal`")
+		k.fault(path+".match.internal", "every listener serves the route, so it is not internal%s",
+			inFile(": add `listeners`, or remove `internal`"))
 	}
 	k.checkSticky(r, path+".sticky")
 	k.checkPrefixSettings(r, path+".rewrite")
@@ -59,7 +60,8 @@ func (k *checker) checkMirrors(r *Route, path string) {
 		k.fault(path+".mirror.pool", "is missing: specify the pool that receives the mirrored requests")
 	}
 	if r.Mirror.Pool != "" && len(r.Mirrors) > 0 {
-		k.fault(path+".mirrors", "a route can have `mirror` or `mirrors`, but not both: move the pool %s into `mirrors`", r.Mirror.Pool)
+		k.fault(path+".mirrors", "a route can have `mirror` or `mirrors`, but not both%s",
+			inFile(fmt.Sprintf(": move the pool %s into `mirrors`", r.Mirror.Pool)))
 	}
 	if len(r.Mirrors) > maxMirrors {
 		k.fault(path+".mirrors", "has %d mirrors, but the limit is %d: remove some", len(r.Mirrors), maxMirrors)
@@ -85,7 +87,7 @@ func (k *checker) checkTarget(r *Route, path string) {
 	switch len(ways) {
 	case 0:
 		if !k.c.hasForwardAuth() && !k.c.decides(DecideCheck) {
-			k.fault(path, "the route has no destination: set `pool`, `split`, `respond` or `redirect`")
+			k.fault(path, "the route has no destination%s", inFile(": set `pool`, `split`, `respond` or `redirect`"))
 		}
 	case 1:
 	default:
@@ -143,7 +145,7 @@ func (k *checker) checkSplitEntry(s *Split, r *Route, path string) {
 		k.fault(path+".respond", "an entry can have `pool` or `respond`, but not both: remove one")
 	}
 	if s.Respond != nil && s.Request != nil {
-		k.fault(path+".request", "the entry responds directly, so there is no request to change: remove `request`")
+		k.fault(path+".request", "the entry responds directly, so there is no request to change%s", inFile(": remove `request`"))
 	}
 	k.checkHeaderChanges(s.Request, path+".request", r.managedRequestHeader)
 	k.checkHeaderChanges(s.Response, path+".response", r.managedResponseHeader)
@@ -161,7 +163,7 @@ func (k *checker) checkRedirectPath(r *Redirect, path string) {
 		}
 	}
 	if r.Path != "" && cmp.Or(r.StripPrefix, r.Prefix) != "" {
-		k.fault(path+".path", "`path` replaces the whole path: remove it, or remove `strip_prefix` and `prefix`")
+		k.fault(path+".path", "`path` replaces the whole path%s", inFile(": remove it, or remove `strip_prefix` and `prefix`"))
 	}
 	to := strings.ReplaceAll(r.To, "$${", "")
 	if r.ChangesPath() && !strings.Contains(to, "${uri}") && !strings.Contains(to, "${path}") {
@@ -195,7 +197,8 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		r.contentType = contentTypeOf(r.File, r.Body)
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
-		k.fault(path+".status", "a response with status %d cannot have a body; remove the body, or set `status: 200`", r.Status)
+		k.fault(path+".status", "a response with status %d cannot have a body%s", r.Status,
+			inFile("; remove the body, or set `status: 200`"))
 	}
 	for i := range r.Headers {
 		h, at := &r.Headers[i], fmt.Sprintf("%s.headers[%d]", path, i)
@@ -203,7 +206,8 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		k.checkText(at+".value", h.Value)
 		plain, _ := expand(strings.ReplaceAll(h.Value, "$${", ""), func(string) (string, bool) { return "", true }, "text")
 		if strings.Contains(plain, "${") {
-			k.fault(at+".value", "%s: templates are not supported in a fixed response; use the route's `response: {set: …}`, or $${ to escape it", quote(h.Value))
+			k.fault(at+".value", "%s: templates are not supported in a fixed response%s", quote(h.Value),
+				inFile("; use the route's `response: {set: …}`, or $${ to escape it"))
 		}
 		h.Value = strings.ReplaceAll(h.Value, "$${", "${")
 	}
@@ -290,8 +294,8 @@ func (k *checker) checkRewrite(w *Rewrite, path string) {
 			hasPort, host, port = problem != "", "localhost", "x"
 		}
 		if !isHost(host) || (hasPort && (!isDigits(port) || len(port) > 5)) {
-			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080, or remove "+
-				"`host` to send the client's Host header", quote(w.Host))
+			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080%s", quote(w.Host),
+				inFile(", or remove `host` to send the client's Host header"))
 		}
 	}
 }
@@ -325,7 +329,7 @@ func (k *checker) checkPriority(p *Priority, path string) {
 	switch {
 	case p.From == "": // the route's own
 	case slices.Contains(priorities, p.From):
-		k.fault(path, "%s is a priority, not a source; set `priority: %s`", p.From, p.From)
+		k.fault(path, "%s is a priority, not a source%s", p.From, inFile(fmt.Sprintf("; set `priority: %s`", p.From)))
 	case slices.Contains(sourcesOf, kind):
 		k.checkFrom(path, &Dimension{From: p.From})
 	default:
@@ -350,9 +354,10 @@ func (k *checker) checkFallback(r *Route, path string) {
 	}
 	switch has := f.Respond != nil || f.Pool != ""; {
 	case len(f.On) > 0 && !has:
-		k.fault(path, "the fallback has no destination: set `respond` or `pool`")
+		k.fault(path, "the fallback has no destination%s", inFile(": set `respond` or `pool`"))
 	case len(f.On) == 0 && has:
-		k.fault(path+".on", "is missing, so the fallback is never used; add conditions such as `on: [%s]`", strings.Join(fallbackReasons[:3], ", "))
+		k.fault(path+".on", "is missing, so the fallback is never used%s",
+			inFile(fmt.Sprintf("; add conditions such as `on: [%s]`", strings.Join(fallbackReasons[:3], ", "))))
 	case f.Respond != nil && f.Pool != "":
 		k.fault(path+".pool", "a fallback can have `respond` or `pool`, but not both: remove one")
 	}

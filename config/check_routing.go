@@ -31,7 +31,8 @@ func (k *checker) checkSticky(r *Route, path string) {
 		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set affinity_cookie or hash_on in the pool")
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
-		k.fault(path, "the route has no authentication, so its requests have no %s: add `auth`, with `optional: true` if the route is public", r.Sticky)
+		k.fault(path, "the route has no authentication, so its requests have no %s%s", r.Sticky,
+			inFile(": add `auth`, with `optional: true` if the route is public"))
 	}
 }
 
@@ -45,7 +46,8 @@ func (k *checker) checkPrefixSettings(r *Route, path string) {
 		k.fault(path+".forward_prefix", "the route also sets X-Forwarded-Prefix in its `request` section: remove one")
 	}
 	if w.FixLocation && w.Regex != "" {
-		k.fault(path+".fix_location", "a regex rewrite cannot be reversed in the Location header: use `strip_prefix` and `prefix`")
+		k.fault(path+".fix_location", "a regex rewrite cannot be reversed in the Location header%s",
+			inFile(": use `strip_prefix` and `prefix`"))
 	}
 }
 

@@ -64,7 +64,8 @@ type faultList struct {
 	paths map[string]bool // that have a fault already
 	body  *body           // what the text is to hold if it comes by the API; nil for a file
 
-	review *Review // It may be nil.
+	review   *Review // It may be nil.
+	explains bool    // whether faults get a Problem and a Kind
 
 	ignored *regexp.Regexp // It matches the paths whose faults are not recorded. It may be nil.
 }
@@ -87,7 +88,7 @@ func (l *faultList) add(p yamltree.Place, path, format string, args ...any) {
 	}
 	file, line := l.spans.resolve(l.file, p.Line)
 	fault := Fault{File: file, Line: line, Col: p.Col, Path: path, Message: message}
-	if l.review != nil && l.review.explains {
+	if l.explains {
 		fault.explain(format, args)
 	}
 	l.list = append(l.list, fault)

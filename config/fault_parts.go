@@ -9,7 +9,7 @@ import (
 
 // This file separates an error from the advice and line numbers that help only the author of a file. See [CheckText].
 
-// phrase is an argument of an error's format that says more than its text.
+// phrase is an argument of an error's format that carries a kind, or advice that applies only to a file.
 type phrase struct {
 	always   string // text for every reader
 	fileOnly string // text after that, for the author of a file

@@ -63,7 +63,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	if p.previous != nil {
 		c.source.renew(p.previous)
 	}
-	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys}
+	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys, explains: p.explains}
 	if p.review != nil {
 		c.source.review = p.review
 		c.source.renewal = true // A review reads no certificates, key sets or password files either.

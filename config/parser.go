@@ -25,11 +25,13 @@ type parser struct {
 	text  []byte
 	lines int
 	root  *yaml.Node
+
+	explains bool // see faultList
 }
 
 // read checks the syntax and keeps the tree, with all that it includes.
 func (p *parser) read(data []byte) error {
-	faults := &faultList{file: p.name}
+	faults := &faultList{file: p.name, explains: p.explains}
 	p.root = readTree(data, faults)
 	p.text, p.lines = data, faults.lines
 	if p.root != nil && p.root.Kind != yaml.MappingNode {

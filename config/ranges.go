@@ -11,7 +11,8 @@ const noAddresses = "the file %s contains no addresses: add one, or remove the f
 // checkRanges checks the allow and deny lists of the route or listener at path.
 func (k *checker) checkRanges(path string, allow, deny *[]string) {
 	if allow != nil && len(*allow) == 0 {
-		k.fault(path+".allow", "an empty list would reject every client; remove `allow`, or set `deny: [0.0.0.0/0, \"::/0\"]` if that is intended")
+		k.fault(path+".allow", "an empty list would reject every client%s",
+			inFile("; remove `allow`, or set `deny: [0.0.0.0/0, \"::/0\"]` if that is intended"))
 	}
 	check := func(key string, list *[]string) {
 		if list == nil {

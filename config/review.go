@@ -22,7 +22,6 @@ type Review struct {
 
 	placeholders map[string]string // It maps each placeholder to the text that it stands for.
 	excused      map[string]bool   // Validation errors at these paths are caused by placeholders.
-	explains     bool              // whether errors get a Problem and a Kind
 }
 
 // Reference is where a secret comes from, or a value that depends on a variable or a file.

@@ -247,7 +247,6 @@ func CheckText(text []byte, vars map[string]string) Faults {
 
 func (s Source) loadForReview(vars map[string]string, inputs *Inputs) (*Review, error) {
 	r := &Review{References: map[string]Reference{}, placeholders: map[string]string{}, excused: map[string]bool{}}
-	r.explains = inputs.withoutDisk
 	text, problem := s.Text, ""
 	if text == nil {
 		text, problem = readBounded(s.Name, maxFile)
@@ -255,7 +254,7 @@ func (s Source) loadForReview(vars map[string]string, inputs *Inputs) (*Review, 
 	if problem != "" {
 		return r, Faults{{File: s.Name, Line: 1, Col: 1, Message: problem}}
 	}
-	p := &parser{name: filepath.Base(s.Name), review: r}
+	p := &parser{name: filepath.Base(s.Name), review: r, explains: inputs.withoutDisk}
 	var missing []string
 	p.env = func(name string) (string, bool) {
 		value, isSet := vars[name]

@@ -80,11 +80,11 @@ func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
 	return outcome.Cause{Kind: outcome.Error, Reason: x.relay.Reason.String(), Detail: x.detail}
 }
 
-// blameCalls adds to the cause of a service's failure the pool that is refusing that service's own calls, if any.
+// blameCalls adds to the cause of a service's failure the full pool that holds up that service's own calls, if any.
 func (x *exchange) blameCalls(cause outcome.Cause) outcome.Cause {
 	switch cause.Reason {
 	case outcome.ServerError, outcome.TimedOut, outcome.Unanswered:
-		cause.CalledPool = x.visit.RefusingCallee(mono.Now())
+		cause.CalledPool = x.visit.FullCallee(cause.Reason != outcome.ServerError, mono.Now())
 	}
 	return cause
 }

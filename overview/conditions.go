@@ -40,25 +40,31 @@ func (f *facts) sightings() map[string]*sighting {
 // judgeConditions adds the conditions that the gateways report, each once.
 func (f *facts) judgeConditions() {
 	all := f.sightings()
-	listed := map[string]int{}
+	listed, total := map[string]int{}, map[string]int{}
+	for _, c := range all {
+		total[c.Kind]++
+	}
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		c := all[key]
 		kind, labels := finding.Of(c.Kind, c.Labels), c.Labels
 		listed[c.Kind]++
-		if kind.IsLive || listed[c.Kind] > maxPerKind {
+		if kind.IsFoundByStatus || listed[c.Kind] > maxPerKind {
 			continue
 		}
 		if kind == finding.Unknown {
 			labels = finding.Labels{"kind": c.Kind}
 		}
-		var where, note string
-		if len(c.nodes) < len(f.health) && !kind.IsAtOnePlace {
+		var where, note, more string
+		if len(c.nodes) < len(f.health) && !kind.OmitsReporters {
 			where = "Reported by " + strings.Join(c.nodes, ", ")
 		}
 		if c.Transient {
 			note = "This is expected while gateways start or restart"
 		}
-		e := f.add(kind, labels, c.Since, c.Summary, where, note)
+		if listed[c.Kind] == maxPerKind {
+			more = count(total[c.Kind]-maxPerKind, "more finding of this kind is not listed", "more findings of this kind are not listed")
+		}
+		e := f.add(kind, labels, c.Since, c.Summary, where, note, more)
 		e.Kind = c.Kind
 		e.related = c.related
 		e.Routine = e.Routine || c.Transient

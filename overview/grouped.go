@@ -27,7 +27,7 @@ func (e *entry) explains(other *entry) bool {
 	return other.labels[label] == subject || slices.Contains(other.related[label], subject)
 }
 
-// root returns the entry that has caused e in the end, which may be e itself.
+// root returns e's root cause, which may be e itself.
 func (e *entry) root() *entry {
 	for e.cause != nil {
 		e = e.cause

@@ -33,15 +33,15 @@ func (f *facts) judgeProxies() {
 // isShutOut reports whether the operator has set the key's limit to 0, as at the end of a trial.
 func (k *Key) isShutOut() bool { return k.Limit == 0 && k.PerSecond == 0 }
 
-// isShort reports whether a key is a client that is being refused, or whose quota is running low. Proxies and addresses with
+// isConstrained reports whether a key is a client that is being refused, or whose quota is running low. Proxies and addresses with
 // wrong credentials have their own notices.
-func (k *Key) isShort() bool {
+func (k *Key) isConstrained() bool {
 	isClient := !k.WrongCredentials && !k.UntrustedProxy
 	return isClient && !k.isShutOut() && k.Severity != Well
 }
 
 // isOverLimit defines the finding limit_exceeded.
-func (k *Key) isOverLimit() bool { return k.isShort() && k.Algorithm != "quota" }
+func (k *Key) isOverLimit() bool { return k.isConstrained() && k.Algorithm != "quota" }
 
 // OverLimit returns the keys that this gateway is refusing, the most refused first. It does not use the network.
 func (b *Board) OverLimit() []Key {
@@ -56,7 +56,7 @@ func (f *facts) judgeLimits() {
 		k := &f.keys[i]
 		if k.isOverLimit() {
 			over = append(over, k)
-		} else if k.isShort() {
+		} else if k.isConstrained() {
 			quotas = append(quotas, k)
 		}
 		// A quota's refusals are past once a key has units again.
@@ -75,7 +75,7 @@ func (f *facts) judgeLimits() {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
 		e := f.add(finding.PolicyLimiting, finding.Labels{"policy": p.Policy, "rate": number(p.rate.Refused)}, time.Time{},
 			count(len(rest)-1, "more policy is limiting requests", "more policies are limiting requests"))
-		if p.IsStrict { // With on_outage: closed, it refuses all requests while Redis is down.
+		if p.NeedsStore {
 			e.related = map[string][]string{finding.Store: {"redis"}}
 		}
 	}

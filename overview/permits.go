@@ -11,7 +11,7 @@ import (
 
 // poolTraffic is what a gateway tells its peers about a pool. It has only what they can't know from the pool's coordinator.
 type poolTraffic struct {
-	Refused float64    // sum of Shedding if the permits are shared, for older releases
+	Refused float64    // requests a second that got no shared permit
 	Tenants []flowView // the heaviest, if the permits are not shared
 
 	// Older releases send none of these.
@@ -39,11 +39,11 @@ func trafficOfPools(pools []pool.View, shed meter, now time.Time) map[string]poo
 	for i, p := range pools {
 		t := poolTraffic{Shedding: sheddingOf(&pools[i], shed, now), Crowd: p.Queue.Crowd, WaitsFor: p.WaitsFor}
 		if p.Queue.Fleet != nil {
-			t.Refused = t.Shedding.total()
+			t.Refused = overflowOf(&pools[i], shed, now)
 		} else {
 			t.Tenants = withFlows(p.Queue.Tenants)
 		}
-		if len(t.Shedding)+len(t.Tenants)+len(t.Crowd.Tenants) > 0 || t.WaitsFor != "" {
+		if len(t.Shedding)+len(t.Tenants)+len(t.Crowd.Tenants) > 0 || t.Refused > 0 || t.WaitsFor != "" {
 			all[p.Name] = t
 		}
 	}
@@ -57,6 +57,7 @@ type crowding struct {
 	delayMS  float64
 	testing  bool     // an adaptive limit has yet to prove that the servers are full
 	shedding shedding // the fleet's
+	overflow float64  // requests a second that the queue refuses
 	flooder  string   // a sentence that names the tenant, or ""
 	size     string   // a sentence that gives the number of permits
 	fullAt   []string // other gateways whose own permits are used up
@@ -68,7 +69,8 @@ func (f *facts) crowding(p busyPool) crowding {
 		delayMS:  p.Queue.DelayMS,
 		testing:  p.Queue.Overload != nil && p.Queue.Overload.State == string(overload.Testing),
 		shedding: fleetShedding(p.shedding, p.Name, f.others),
-		flooder:  flooder(f.crowdOf(p.View)),
+		overflow: p.overflow,
+		flooder:  flooder(f.crowdOf(p.View), f.busiest(p.View)),
 		size:     "It has " + count(max(1, p.Seats), "permit", "permits"),
 		fullAt:   f.peersWith(finding.PoolFull, p.Name, fullFor),
 	}
@@ -82,6 +84,9 @@ func (f *facts) crowding(p busyPool) crowding {
 	c.waiting = shared.Waiting
 	c.delayMS = shared.DelayMS
 	c.size = "The fleet has " + count(max(1, shared.Limit), "permit", "permits")
+	for _, other := range f.others {
+		c.overflow += other.Pools[p.Name].Refused
+	}
 	if len(shared.Problems) == 0 { // the pool is full at all gateways or at none, so the peers' reports are out of date
 		c.fullAt = nil
 	}

@@ -25,6 +25,7 @@ func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
 	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
 	f.pools[0].shedding = shedding{"normal": 12}
+	f.pools[0].overflow = 12
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30}}}, "c": {}}
 	expect(t, "The fleet has 20 permits, and the pool is shedding 42 requests per second.\n", f.status().Problems[0].Why)
 
@@ -43,8 +44,9 @@ func TestPeersAreToldWhatTheCoordinatorLacks(t *testing.T) {
 		{Name: "local", Queue: pool.QueueView{Tenants: tenants}},
 		{Name: "shared", Queue: pool.QueueView{Tenants: tenants, Fleet: &pool.FleetView{}, ShedTotal: map[string]uint64{"low": 50, "high": 7}}},
 	}
+	pools[2].Queue.Refused = map[string]map[string]uint64{"queue_full": {"low": 50}}
 	var shed meter
-	shed.add(noon, counters{{"shared", "low"}: {0}, {"shared", "high"}: {7}})
+	shed.add(noon, counters{{"shared", byQueue}: {0}, {"shared", "low"}: {0}, {"shared", "high"}: {7}})
 	told := trafficOfPools(pools, shed, noon.Add(step))
 	expect(t, "2 1 7 0 10 map[low:10]", len(told), len(told["local"].Tenants), told["local"].Tenants[0].ID,
 		len(told["shared"].Tenants), told["shared"].Refused, map[string]float64(told["shared"].Shedding))
@@ -86,7 +88,7 @@ func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
 	expect(t, "All is well", f.status().Headline) // No request has that priority.
 	f.pools[0].shedding = shedding{"low": 5}
 	s := f.status()
-	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%, and the pool is shedding 5 requests per second (5 with low priority).\n",
+	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%, and the pool is shedding 5 low-priority requests per second.\n",
 		s.Headline, s.Problems[0].Why)
 
 	f = onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
@@ -117,10 +119,39 @@ func TestOnlyAFloodingTenantIsNamed(t *testing.T) {
 	}
 	f := onePool(pool.QueueView{Crowd: crowd(4, 1), Tenants: []pool.TenantView{{Name: "x", Share: 0.75, Permits: 3}}})
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Crowd: crowd(1, 44)}}}}
-	expect(t, "Tenant y sends 90% of the shed requests", flooder(f.crowdOf(f.pools[0].View)))
+	expect(t, "Tenant y accounts for 90% of the shed requests", flooder(f.crowdOf(f.pools[0].View), nil))
 	expect(t, "map[p:[{x 0.75 3 0 5 0} {y 0 0 0 45 1}]]", f.tenants())
 
 	f.others["b"].Pools["p"] = poolTraffic{Crowd: crowd(20, 25)}
-	expect(t, "\n", flooder(f.crowdOf(f.pools[0].View)))
-	expect(t, "Tenant x sends 80% of the waiting requests", flooder(pool.CrowdView{Waiting: 50, Tenants: []pool.TenantView{{Name: "x", Waiting: 40}}}))
+	expect(t, "\n", flooder(f.crowdOf(f.pools[0].View), nil))
+	expect(t, "Tenant x accounts for 80% of the waiting requests", flooder(pool.CrowdView{Waiting: 50, Tenants: []pool.TenantView{{Name: "x", Waiting: 40}}}, nil))
+}
+
+func TestQuietTenantThatIsShedIsNotBlamed(t *testing.T) {
+	for _, refused := range []float64{0.1, 3} {
+		tenants := []pool.TenantView{{Name: "quiet", Flow: 1, Refused: refused}, {Name: "batch", Flow: 2, Waiting: 80}}
+		expect(t, "Tenant batch", flooder(pool.CrowdView{Waiting: 80, Refused: refused, Tenants: tenants}, nil))
+	}
+}
+
+func TestTenantThatHoldsThePermitsLeads(t *testing.T) {
+	crowd := pool.CrowdView{Refused: 3, Tenants: []pool.TenantView{{Name: "quick", Flow: 1, Refused: 3}}}
+	holder := func(name string, flow uint64, share float64) []pool.TenantView {
+		return []pool.TenantView{{Name: name, Flow: flow, Share: share}}
+	}
+	expect(t, "Tenant slow holds 99% of the permits, while quick has 100% of the shed", flooder(crowd, holder("slow", 2, 0.99)))
+	expect(t, "Tenant quick accounts for 100%", flooder(crowd, holder("slow", 2, 0.5)))
+	expect(t, "Tenant quick accounts for 100%", flooder(crowd, holder("quick", 1, 0.9)))
+}
+
+func TestOnlyItsOwnRefusalsMakeAFullPoolSerious(t *testing.T) {
+	f := onePool(pool.QueueView{Limit: 4})
+	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
+	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
+	f.pools[0].shedding = shedding{"normal": 9} // The gateway is short of memory.
+	expect(t, "1", f.status().Level)
+
+	f.pools[0] = busyPool{View: f.pools[0].View, overflow: 9} // A fallback serves them.
+	s := f.status()
+	expect(t, "2 It has 4 permits on this gateway, and its queue is turning away 9", s.Level, s.Problems[0].Why)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"weir/alerts"
 	"weir/balancer"
 	"weir/internal/observe/finding"
 )
@@ -82,7 +81,7 @@ func (f *facts) judgePool(p busyPool) {
 	}
 	add := func(kind *finding.Kind, since time.Time, why ...string) *entry {
 		e := f.add(kind, labels, since, why...)
-		e.related = f.calledBy(p.Name)
+		e.related = f.calleesOf(p.Name)
 		return e
 	}
 	addAt := func(gateways []string, kind *finding.Kind, why string) {
@@ -92,8 +91,12 @@ func (f *facts) judgePool(p busyPool) {
 
 	sheds := queue.shedding.total() > 0
 	shedsByLoad := sheds && mayShed(p.Queue.Shed)
-	overflows := sheds && !full.IsZero() && !f.hasShortage()
+	overflows := queue.overflow > 0 && !full.IsZero()
 	slowQueue := queue.waiting > 0 && queue.delayMS > slowQueueMS
+	refusals := ", and the pool is shedding " + queue.shedding.String()
+	if !sheds { // A fallback or the cache serves them.
+		refusals = ", and its queue is turning away " + number(queue.overflow) + " requests per second"
+	}
 	switch {
 	case p.Down:
 		add(finding.PoolDown, absent.since, cmp.Or(absent.reason, p.LookupProblem()))
@@ -101,13 +104,13 @@ func (f *facts) judgePool(p busyPool) {
 		add(finding.PoolDrained, absent.since, "No endpoints are accepting new requests")
 	case shedsByLoad && p.Queue.Utilization > 0:
 		reported := "The endpoints report a utilization of " + number(100*p.Queue.Utilization) + "%"
-		add(finding.EndpointsOverloaded, full, reported+", and the pool is shedding "+queue.shedding.String(), queue.flooder, lost)
+		add(finding.EndpointsOverloaded, full, reported+refusals, queue.flooder, lost)
 	case shedsByLoad, overflows:
-		add(finding.PoolFull, full, queue.size+", and the pool is shedding "+queue.shedding.String(), queue.flooder, lost).Level = Serious
+		add(finding.PoolFull, full, queue.size+refusals, queue.flooder, lost).Level = Serious
 	case p.Panic:
 		add(finding.PoolInPanic, absent.since, lost, absent.reason)
 	case len(downAt) > 0:
-		addAt(downAt, finding.PoolDownElsewhere, "can still reach the pool")
+		addAt(downAt, finding.PoolDownElsewhere, "has seen no such failures")
 	case absent.out > 0:
 		add(finding.EndpointsLost, absent.since, absent.reason, waiting)
 	case slowQueue && queue.testing:
@@ -124,18 +127,8 @@ func (f *facts) judgePool(p busyPool) {
 	}
 }
 
-// hasShortage reports whether a gateway lacks memory, files or connections. That has its own finding, which names the pool.
-func (f *facts) hasShortage() bool {
-	for _, h := range f.health {
-		if slices.ContainsFunc(h.Conditions, func(c alerts.Held) bool { return c.Kind == finding.Shortage.Name }) {
-			return true
-		}
-	}
-	return false
-}
-
-// calledBy returns the pools at which a pool's own calls wait, as related labels.
-func (f *facts) calledBy(pool string) map[string][]string {
+// calleesOf returns the pools at which a pool's own calls wait, as related labels.
+func (f *facts) calleesOf(pool string) map[string][]string {
 	var called []string
 	for _, p := range f.pools {
 		if p.Name == pool {

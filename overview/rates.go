@@ -78,6 +78,7 @@ func (b *Board) sampleRates(now time.Time) {
 		for _, e := range p.Endpoints {
 			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures + e.ServerErrors}
 		}
+		shed[[2]string{p.Name, byQueue}] = [2]uint64{queueRefusals(&p)}
 		for priority, n := range p.Queue.ShedTotal {
 			shed[[2]string{p.Name, priority}] = [2]uint64{n}
 		}
@@ -165,14 +166,16 @@ func (b *Board) Pools() []pool.View {
 type busyPool struct {
 	pool.View
 	shedding shedding // this gateway's
+	overflow float64  // see overflowOf
 }
 
 func (b *Board) busyPools() (all []busyPool) {
 	pools := b.from.Pools()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	now := time.Now()
 	for i, v := range pools {
-		all = append(all, busyPool{View: v, shedding: sheddingOf(&pools[i], b.shed, time.Now())})
+		all = append(all, busyPool{View: v, shedding: sheddingOf(&pools[i], b.shed, now), overflow: overflowOf(&pools[i], b.shed, now)})
 	}
 	return all
 }

@@ -100,7 +100,7 @@ func (f *facts) judgeSlowdowns() {
 		}
 		since := f.now.Truncate(step).Add(-s.lasted)
 		e := f.add(finding.RouteSlow, finding.Labels{"route": s.Route}, since, waits, "Most of the time is spent "+s.cause(), where)
-		e.related = f.calledBy(s.Pool)
+		e.related = f.calleesOf(s.Pool)
 	}
 }
 

@@ -25,6 +25,23 @@ func sheddingOf(p *pool.View, shed meter, now time.Time) shedding {
 	return s
 }
 
+// byQueue stands for the priority in the count of the requests that a pool's queue has refused.
+const byQueue = ""
+
+func queueRefusals(p *pool.View) (sum uint64) {
+	for _, byPriority := range p.Queue.Refused {
+		for _, n := range byPriority {
+			sum += n
+		}
+	}
+	return sum
+}
+
+// overflowOf returns the requests per second that a pool's own queue refuses at this gateway, whatever their clients then get.
+func overflowOf(p *pool.View, shed meter, now time.Time) float64 {
+	return shed.until(now, queueRefusals(p), p.Name, byQueue)
+}
+
 // fleetShedding adds the other gateways' rates for a pool to this one's.
 func fleetShedding(own shedding, pool string, others map[string]*traffic) shedding {
 	sum := shedding{}
@@ -54,17 +71,21 @@ func (s shedding) total() (sum float64) {
 
 // String names the priorities, unless all requests have the default one.
 func (s shedding) String() string {
-	text := number(s.total()) + " requests per second"
-	if s["normal"] == s.total() {
-		return text
-	}
 	var parts []string
 	for _, priority := range priorities {
-		if s[priority] > 0 {
-			parts = append(parts, number(s[priority])+" with "+priority+" priority")
+		switch rate := s[priority]; {
+		case rate == 0:
+		case len(s) > 1:
+			parts = append(parts, number(rate)+" "+priority)
+		case priority != "normal":
+			return number(rate) + " " + priority + "-priority requests per second"
 		}
 	}
-	return text + " (" + strings.Join(parts, ", ") + ")"
+	text := number(s.total()) + " requests per second"
+	if len(parts) == 0 {
+		return text
+	}
+	return text + " (by priority: " + strings.Join(parts, ", ") + ")"
 }
 
 // mayShed reports whether load shedding would refuse some requests.

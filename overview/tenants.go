@@ -15,21 +15,27 @@ const (
 
 	// Fewer requests than this wait on average while gateways pass shared permits around.
 	leastWaiting = 0.5
+	// leastFlood is the shed requests per second from which they show who floods a pool.
+	leastFlood = 1
 )
 
 // tenants returns the fleet's heaviest tenants, and those that crowd the queue, by pool.
 func (f *facts) tenants() map[string][]pool.TenantView {
 	all := map[string][]pool.TenantView{}
 	for _, p := range f.pools {
-		tenants := p.Queue.Tenants
-		if p.Queue.Fleet == nil {
-			tenants = f.mergeTenants(p.View)
-		}
-		if tenants = withCrowd(tenants, f.crowdOf(p.View)); len(tenants) > 0 {
+		if tenants := withCrowd(f.busiest(p.View), f.crowdOf(p.View)); len(tenants) > 0 {
 			all[p.Name] = tenants
 		}
 	}
 	return all
+}
+
+// busiest returns the tenants that do most of a pool's work in the fleet, the heaviest first.
+func (f *facts) busiest(p pool.View) []pool.TenantView {
+	if p.Queue.Fleet == nil {
+		return f.mergeTenants(p)
+	}
+	return p.Queue.Tenants
 }
 
 // mergeTenants adds up the gateways' tenants of a pool whose permits are not shared.
@@ -97,18 +103,37 @@ func withCrowd(busiest []pool.TenantView, crowd pool.CrowdView) []pool.TenantVie
 	return addCrowd(slices.Clone(busiest), crowd.Tenants[:min(len(crowd.Tenants), maxTenants)])
 }
 
-// flooder names the tenant that has most of the shed requests, or else of the waiting ones. It returns "" if there is none.
-func flooder(c pool.CrowdView) string {
-	if len(c.Tenants) == 0 || c.Tenants[0].Name == "" {
+// flooder names the tenant that has most of the shed or waiting requests. It returns "" if there is none.
+func flooder(c pool.CrowdView, busiest []pool.TenantView) string {
+	t, part := mostCrowding(c)
+	if t.Name == "" {
 		return ""
 	}
-	t := c.Tenants[0]
-	share, what := t.Refused/c.Refused, "shed"
-	if c.Refused == 0 {
-		share, what = t.Waiting/c.Waiting, "waiting"
+	name := printable.Cut(t.Name, 60)
+	// A few slow requests can hold all permits, so that the quick ones of another tenant are shed.
+	if len(busiest) > 0 && busiest[0].Share >= floodShare && busiest[0].Flow != t.Flow && busiest[0].Name != "" {
+		holder := printable.Cut(busiest[0].Name, 60)
+		return "Tenant " + holder + " holds " + number(100*busiest[0].Share) + "% of the permits, while " + name + " has " + part
 	}
-	if share < floodShare {
-		return ""
+	return "Tenant " + name + " accounts for " + part
+}
+
+// mostCrowding returns the tenant that has most of the shed requests, or else of the waiting ones, and describes its part.
+func mostCrowding(c pool.CrowdView) (t pool.TenantView, part string) {
+	if len(c.Tenants) == 0 {
+		return t, ""
 	}
-	return "Tenant " + printable.Cut(t.Name, 60) + " sends " + number(100*min(1, share)) + "% of the " + what + " requests"
+	refused := c.Tenants[0]
+	waiting := slices.MaxFunc(c.Tenants, func(a, b pool.TenantView) int { return cmp.Compare(a.Waiting, b.Waiting) })
+	fillsQueue := waiting.Waiting >= max(leastWaiting, floodShare*c.Waiting)
+	isShed := refused.Refused >= max(leastFlood, floodShare*c.Refused)
+	// A quiet tenant of low priority may be shed because another one fills the queue.
+	isOutweighed := fillsQueue && waiting.Flow != refused.Flow && waiting.Waiting >= refused.Refused
+	switch {
+	case isShed && !isOutweighed:
+		return refused, number(100*min(1, refused.Refused/c.Refused)) + "% of the shed requests"
+	case fillsQueue:
+		return waiting, number(100*min(1, waiting.Waiting/c.Waiting)) + "% of the waiting requests"
+	}
+	return t, ""
 }

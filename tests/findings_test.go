@@ -18,8 +18,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"weir/internal/base/need"
 )
 
 // sendSteadily starts so many requests a second until the test ends, and passes each status to count. It is 0 without a response.
@@ -139,7 +137,7 @@ backpressure: {queue: {by: user}}
 			t.Errorf("%s: %.1f shed requests a second, but the clients counted %.1f", view, rate, want)
 		}
 	}
-	if !strings.Contains(status, "Tenant flood sends") {
+	if !strings.Contains(status, "Tenant flood accounts") {
 		t.Errorf("the status doesn't name the tenant:\n%s", status)
 	}
 	t.Logf("the clients counted %.1f", want)
@@ -252,8 +250,7 @@ routes: [{name: all, pool: api}]
 	}
 }
 
-func TestLongFullPoolLeadsTheServiceThatCallsIt(t *testing.T) {
-	need.Long(t)
+func TestFullPoolLeadsTheServiceThatCallsIt(t *testing.T) {
 	t.Parallel()
 	inner := freeAddr(t)
 	services := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 200}}

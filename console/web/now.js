@@ -9,7 +9,7 @@ import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, problemLink, problemRow, useOrder } from './parts.js';
 import { advice } from './policy.js';
-import { errorCell, errorShare, isOut, isWell, requestRate, useRankedPools } from './pools.js';
+import { errorCell, errorShare, isDown, isWell, requestRate, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
 import { blockSuspect } from './suspects.js';
 
@@ -73,7 +73,7 @@ function Traffic() {
   }));
   for (const pool of useData('pools').value ?? []) {
     const out = pool.endpoints
-      .filter(isOut)
+      .filter(isDown)
       .map(e => e.failing_since ?? e.since)
       .sort();
     if (out.length) marks.push({ time: out[0], bad: true, text: `${pool.name}: ${out.length} down` });
@@ -188,11 +188,7 @@ function Quotas() {
         full: q.exhausted,
         mark: elapsed(policies?.find(p => p.name === q.policy)?.window, Date.parse(q.resets ?? '') - Date.now()),
       }),
-      t(
-        'p.why',
-        { class: (q.exhausted || q.runs_out) && 'limited' },
-        sentence(q.outlook || q.summary),
-      ),
+      t('p.why', { class: (q.exhausted || q.runs_out) && 'limited' }, sentence(q.outlook || q.summary)),
     );
   return loaded(useData('forecast'), ({ quotas }) => {
     const soonest = quotas.toSorted((a, b) => end(a) - end(b));

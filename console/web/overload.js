@@ -52,7 +52,7 @@ const describeSignal = (load, id) =>
 function worstSignal(load) {
   if (load.level < 1 || !load.worst) return undefined;
   const [label] = describeSignal(load, load.worst);
-  return [` The highest signal is “${label}”`, load.worst_pool && [', in pool ', name(load.worst_pool)], '.'];
+  return [` The bottleneck is “${label}”`, load.worst_pool && [', in pool ', name(load.worst_pool)], '.'];
 }
 
 /** @param {Backpressure} section */

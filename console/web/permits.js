@@ -47,7 +47,15 @@ export function sharing({ seats, queue }) {
 /** @param {string} tenant a value of queue.by */
 export const tenantName = tenant => (tenant ? name(tenant, 'key') : t('span.why', 'no value'));
 
-/** Lists the most refused tenants first. Not every pool measures their work. @param {Tenant[]} tenants */
+/** Sorts tenants by their share of the work or of the refusals, whichever is larger. @param {Tenant[]} tenants */
+const heaviestFirst = tenants => {
+  const refused = tenants.reduce((sum, t) => sum + (t.refused ?? 0), 0);
+  /** @param {Tenant} t */
+  const weight = t => Math.max(t.share, (t.refused ?? 0) / Math.max(1, refused));
+  return tenants.toSorted((a, b) => weight(b) - weight(a));
+};
+
+/** @param {Tenant[]} tenants */
 export const tenantTable = tenants =>
   table(
     'tenants',
@@ -56,7 +64,7 @@ export const tenantTable = tenants =>
       t('th.wide', 'Recent work'),
       ['Share', 'Permits', 'Waiting', 'Shed'].map(label => t('th.num', label)),
     ],
-    tenants.toSorted((a, b) => (b.refused ?? 0) - (a.refused ?? 0)).map(tenantRow),
+    heaviestFirst(tenants).map(tenantRow),
   );
 
 /** @param {Tenant} tenant */

@@ -21,7 +21,10 @@ const FAILING = 0.05;
 export const isWell = e => e.verdict === 'healthy';
 
 /** @param {Endpoint} e */
-export const isOut = e => !isWell(e) && e.state !== 'draining';
+const isOut = e => !isWell(e) && e.state !== 'draining';
+
+/** The verdicts that count for the alert pool_down. @param {Endpoint} e */
+export const isDown = e => ['down', 'unhealthy', 'ejected'].includes(e.verdict);
 
 /** Returns the share of the last minute's attempts that failed, or null without any. @param {Endpoint[]} endpoints */
 export function errorShare(...endpoints) {

@@ -215,7 +215,7 @@ type Tally struct {
 	Policy, Mode     string
 	Shared, Refuses  bool
 	Allowed, Refused uint64
-	IsStrict         bool
+	NeedsStore       bool   // whether it refuses all requests while Redis is down
 	Queues           bool   // whether its action is queue
 	Departures       uint64 // clients that have left its queue
 	Lacks            string // the dimension for lack of which most recent requests skipped the policy, or ""
@@ -228,7 +228,7 @@ func (s *Set) Tallies() []Tally {
 	for i, p := range s.policies {
 		allowed, refused := p.cell.Counts()
 		all[i] = Tally{Policy: p.Name, Mode: p.Mode, Shared: p.Scope != "local", Refuses: !p.soft, Allowed: allowed, Refused: refused}
-		all[i].IsStrict = p.Scope == "strict"
+		all[i].NeedsStore = p.Scope == "strict" && p.OnOutage == "closed"
 		all[i].Queues = p.Action == "queue"
 		all[i].Departures = p.departures.Load()
 		if d, mostly := p.skips.Mostly(allowed+refused, now); mostly {

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 
 	"weir/gateway/internal/servicecall"
 	"weir/internal/base/mono"
+	"weir/internal/settings/resolved"
 )
 
 // This file finds the pool at which a service's own calls wait, so that the status doesn't blame the service.
@@ -20,18 +22,18 @@ const (
 	maxCallerRoutes = 256 // of one pool
 )
 
-// callee is a pool as the target of calls between services.
-type callee struct {
-	name      string
-	refusedAt atomic.Int64 // mono.Time at which a call last got no permit
+// heldCalls has the latest calls that found a pool full, by request. One call may overwrite another.
+type heldCalls [1 << 12]atomic.Pointer[heldCall]
+
+type heldCall struct {
+	request   uint64
+	pool      string
+	began     mono.Time
+	ended     mono.Time // 0 while it waits
+	isRefused bool
 }
 
-// heldCalls has the latest calls that found a pool full, by request. One call may overwrite another.
-type heldCalls [1 << 12]struct {
-	request atomic.Uint64
-	at      atomic.Int64 // mono.Time
-	pool    atomic.Pointer[callee]
-}
+func (h *heldCalls) of(request uint64) *atomic.Pointer[heldCall] { return &h[request%uint64(len(h))] }
 
 // callees has the pools at which the calls of a pool's requests have waited, by route.
 type callees struct {
@@ -39,13 +41,30 @@ type callees struct {
 	byRoute map[uint32]sighting
 }
 
+// sighting is how a route's calls have fared at a full pool.
 type sighting struct {
-	*callee
-	at mono.Time
+	pool      string
+	at        mono.Time // when one last found it full
+	refusedAt mono.Time // when one last got no permit, or 0
+	delayedAt mono.Time // the same, or had a long wait
 }
 
-func (s sighting) isRecent(now mono.Time) bool {
-	return s.callee != nil && now.Sub(s.at) < calleeCountsFor
+func isRecent(at, now mono.Time) bool { return at != 0 && now.Sub(at) < calleeCountsFor }
+
+func (c *heldCall) sighting(now mono.Time) sighting {
+	s := sighting{pool: c.pool, at: now}
+	if c.isRefused {
+		s.refusedAt = now
+	}
+	if c.isRefused || cmp.Or(c.ended, now).Sub(c.began) > resolved.ShortWait {
+		s.delayedAt = now
+	}
+	return s
+}
+
+// explains reports whether the calls have fared badly enough to fail a request. A late request needs only a delayed call.
+func (s sighting) explains(isLate bool, now mono.Time) bool {
+	return isRecent(s.refusedAt, now) || isLate && isRecent(s.delayedAt, now)
 }
 
 func (c *callees) add(route uint32, s sighting) {
@@ -55,9 +74,14 @@ func (c *callees) add(route uint32, s sighting) {
 		c.byRoute = map[uint32]sighting{}
 	}
 	if len(c.byRoute) >= maxCallerRoutes {
-		maps.DeleteFunc(c.byRoute, func(_ uint32, old sighting) bool { return !old.isRecent(s.at) })
+		maps.DeleteFunc(c.byRoute, func(_ uint32, old sighting) bool { return !isRecent(old.at, s.at) })
 	}
-	if _, isKnown := c.byRoute[route]; isKnown || len(c.byRoute) < maxCallerRoutes {
+	old, isKnown := c.byRoute[route]
+	if old.pool == s.pool {
+		s.refusedAt = max(s.refusedAt, old.refusedAt)
+		s.delayedAt = max(s.delayedAt, old.delayedAt)
+	}
+	if isKnown || len(c.byRoute) < maxCallerRoutes {
 		c.byRoute[route] = s
 	}
 }
@@ -78,54 +102,41 @@ func (c *callees) latest(now mono.Time) string {
 			latest = s
 		}
 	}
-	if !latest.isRecent(now) {
+	if !isRecent(latest.at, now) {
 		return ""
 	}
-	return latest.name
+	return latest.pool
 }
 
-// noteHeldCall records that a call has found the pool full. It does nothing for other requests.
-func (v *Visit) noteHeldCall(now mono.Time) {
+// noteHeldCall records that a call has found the pool full. ended is 0 while it waits. It does nothing for other requests.
+func (v *Visit) noteHeldCall(began, ended mono.Time, isRefused bool) {
 	if !v.isChained() {
 		return
 	}
-	held := &v.Pool.calls.held
-	slot := &held[v.Request.Chain.ID%uint64(len(held))]
-	slot.request.Store(v.Request.Chain.ID)
-	slot.at.Store(int64(now))
-	slot.pool.Store(&v.Pool.asCallee)
-}
-
-// noteRefusedCall records that a call has got no permit. It does nothing for other requests.
-func (v *Visit) noteRefusedCall(now mono.Time) {
-	if v.isChained() {
-		v.Pool.asCallee.refusedAt.Store(int64(now))
-	}
+	id := v.Request.Chain.ID
+	v.Pool.calls.held.of(id).Store(&heldCall{request: id, pool: v.Pool.Name, began: began, ended: ended, isRefused: isRefused})
 }
 
 // findCallee notes the pool that has held up a call during the request's attempt, if there is one.
 func (v *Visit) findCallee(now mono.Time) {
-	held := &v.Pool.calls.held
-	slot := &held[v.Request.Chain.ID%uint64(len(held))]
-	if v.Tries == 0 || slot.request.Load() != v.Request.Chain.ID || mono.Time(slot.at.Load()) < v.Begun {
+	id := v.Request.Chain.ID
+	held := v.Pool.calls.held.of(id).Load()
+	if v.Tries == 0 || held == nil || held.request != id {
 		return
 	}
-	if called := slot.pool.Load(); called != nil && called != &v.Pool.asCallee {
-		v.Pool.callees.add(v.Route, sighting{callee: called, at: now})
+	if held.began >= v.Begun && held.pool != v.Pool.Name {
+		v.Pool.callees.add(v.Route, held.sighting(now))
 	}
 }
 
-// RefusingCallee returns the name of the pool that has lately refused the calls made for requests like this one, or "".
-func (v *Visit) RefusingCallee(now mono.Time) string {
+// FullCallee returns the name of the pool that has lately refused the calls made for this route's requests, or "". If the
+// request has failed by being late, it is enough that the pool has delayed them.
+func (v *Visit) FullCallee(isLate bool, now mono.Time) string {
 	if v.Pool == nil || v.Request.Chain.Source == servicecall.Off {
 		return ""
 	}
-	s := v.Pool.callees.of(v.Route)
-	if !s.isRecent(now) {
-		return ""
+	if s := v.Pool.callees.of(v.Route); s.explains(isLate, now) {
+		return s.pool
 	}
-	if at := mono.Time(s.refusedAt.Load()); at == 0 || now.Sub(at) >= calleeCountsFor {
-		return ""
-	}
-	return s.name
+	return ""
 }

@@ -10,9 +10,8 @@ import (
 func TestCalleesAreBoundedAndExpire(t *testing.T) {
 	const start = mono.Time(time.Hour)
 	var c callees
-	stock, users := &callee{name: "stock"}, &callee{name: "users"}
 	for route := range uint32(2 * maxCallerRoutes) {
-		c.add(route, sighting{stock, start})
+		c.add(route, sighting{pool: "stock", at: start})
 	}
 	if len(c.byRoute) != maxCallerRoutes || c.latest(start) != "stock" {
 		t.Errorf("got %d routes that wait for %q, want %d for stock", len(c.byRoute), c.latest(start), maxCallerRoutes)
@@ -21,8 +20,31 @@ func TestCalleesAreBoundedAndExpire(t *testing.T) {
 	if got := c.latest(later); got != "" {
 		t.Errorf("the pool still waits for %q after %v", got, calleeCountsFor)
 	}
-	c.add(9999, sighting{users, later})
-	if len(c.byRoute) != 1 || c.of(9999).callee != users {
+	c.add(9999, sighting{pool: "users", at: later})
+	if len(c.byRoute) != 1 || c.of(9999).pool != "users" {
 		t.Errorf("got %d routes, want only the new one", len(c.byRoute))
+	}
+}
+
+func TestCalleeExplainsOnlyWhatTheRoutesOwnCallsSuffered(t *testing.T) {
+	const start = mono.Time(time.Hour)
+	now := start.Add(5 * time.Second)
+	for name, c := range map[string]struct {
+		call              heldCall
+		failure, lateness bool
+	}{
+		"admitted at once": {heldCall{ended: start.Add(time.Millisecond)}, false, false},
+		"admitted late":    {heldCall{ended: start.Add(4 * time.Second)}, false, true},
+		"still waiting":    {heldCall{}, false, true},
+		"refused":          {heldCall{ended: start, isRefused: true}, true, true},
+	} {
+		var all callees
+		c.call.began = start
+		all.add(1, c.call.sighting(now))
+		all.add(1, (&heldCall{began: now, ended: now}).sighting(now))
+		all.add(2, (&heldCall{began: now, ended: now, isRefused: true}).sighting(now))
+		if s := all.of(1); s.explains(false, now) != c.failure || s.explains(true, now) != c.lateness {
+			t.Errorf("%s: %+v should explain an error: %v, and a timeout: %v", name, s, c.failure, c.lateness)
+		}
 	}
 }

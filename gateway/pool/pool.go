@@ -87,7 +87,6 @@ type state struct {
 	preemptible preempt.List
 	crowd       crowd
 	callees     callees
-	asCallee    callee
 	rejectedAt  atomic.Int64 // mono.Time at which an endpoint last rejected the client certificate
 
 	pause          pause.State

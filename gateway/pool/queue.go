@@ -38,14 +38,12 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	if v.Request.Chain.Source.IsCall() {
 		v.describeCall(&ask, since)
 	}
-	v.noteHeldCall(since)
+	v.noteHeldCall(since, 0, false)
 	waiting := v.beginWaiting(class, since)
 	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()
 	waiting.End(v.Begun)
-	if refusal != shaping.OK {
-		v.noteRefusedCall(v.Begun)
-	}
+	v.noteHeldCall(since, v.Begun, refusal != shaping.OK)
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
 	if refusal == shaping.OK && v.Begun.Sub(since) >= recheckAfter && v.Client.Gone() {

@@ -125,7 +125,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		if conf.SharesPermits(c) {
 			p.shareWith(r.Permits, s.load)
 		}
-		p.measured = p.tenants.By >= 0 && (p.fleet != nil || p.gateConf.ShareTime || p.readsLoad)
+		p.measured = p.tenants.By >= 0
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil
@@ -228,7 +228,6 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 		gate, _, tunnels := p.sized(len(p.Conf.Endpoints))
 		p.state = &state{identity: id, gate: shaping.NewGate(gate), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
 			endpoints: map[uint64]*endpoint{}, pauseBegun: r.pauseBegun}
-		p.asCallee.name = p.Name
 		p.maxTunnels.Store(tunnels)
 		p.liveDial.Store(p.dial)
 		if p.Conf.Demo != nil {

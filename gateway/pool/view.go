@@ -82,7 +82,7 @@ type EndpointView struct {
 	ServerErrors uint64 `json:"server_errors" doc:"The number of attempts that got a server error which is not counted in failures, such as a 500."`
 
 	Verdict      string    `json:"verdict" doc:"The endpoint's condition in one word. It equals state, unless a healthy endpoint is down (its recent requests have all failed) or recovering (its breaker has not closed yet)."`
-	FailingSince time.Time `json:"failing_since,omitzero" doc:"When the endpoint began to fail. Omitted after a good response."`
+	FailingSince time.Time `json:"failing_since,omitzero" doc:"When the endpoint began to fail requests. Omitted after a good response, and while it fails its probes."`
 
 	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`
 	RetryAt time.Time `json:"retry_at,omitzero" doc:"When the endpoint can receive requests again after an open breaker, an ejection or a requested pause."`
@@ -117,7 +117,7 @@ type QueueView struct {
 	Scope     string                       `json:"scope" doc:"The scope of the concurrency limit: cluster if gateways share permits, otherwise local."`
 	Share     string                       `json:"share" doc:"How the queue measures each tenant's fair share: requests (by request count) or time (by processing time)."`
 	Fleet     *FleetView                   `json:"fleet,omitempty" doc:"The state of the concurrency limit and queue shared by the fleet. Present only if the scope is cluster."`
-	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Tracked only if the scope is cluster or fair shares are measured by time."`
+	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Requires queue.by."`
 
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 
@@ -180,7 +180,7 @@ func endpointView(e *balancer.EndpointStats, attached *endpoint) EndpointView {
 	if e.RetryAt != 0 {
 		v.RetryAt = e.RetryAt.Wall().UTC().Truncate(time.Millisecond)
 	}
-	if e.FailingSince != 0 {
+	if e.FailingSince != 0 && e.State != "unhealthy" { // Since has the time at which the probes failed.
 		v.FailingSince = e.FailingSince.Wall().UTC().Truncate(time.Second)
 	}
 	if attached == nil {

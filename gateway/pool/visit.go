@@ -84,8 +84,7 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 			return !slices.Contains(p.gate.Overload().Exempt, v.Route) && p.load.Crowds(p.tenants.Class(v.Request))
 		}
 		if retry, shed := p.load.ShedBy(v.sheddingRolls(), load.Band(v.Request.Priority), crowds); shed {
-			v.noteHeldCall(v.Begun)
-			v.noteRefusedCall(v.Begun)
+			v.noteHeldCall(v.Begun, v.Begun, true)
 			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded " +
 				"and is serving higher-priority requests first"}
 		}

@@ -40,7 +40,8 @@ type Sources struct {
 	Gateway      *gateway.Gateway
 	Fleet        *fleet.Fleet
 	Forecasts    *outlook.Outlook
-	OverLimit    func() []overview.Key // this gateway's keys that are over their limits
+	MissingPlan  func(plan string) string // describes the customers of a plan that the file lacks
+	OverLimit    func() []overview.Key    // this gateway's keys that are over their limits
 	Anomalies    func() []analytics.Anomaly
 	ControlStore func() api.ControlGateway
 	Secrets      func() []secretwatch.Problem
@@ -170,7 +171,7 @@ func (r *Rules) redis(conf *config.Config) {
 	stats, ok := r.from.Gateway.Policies.StoreStats()
 	if ok && !stats.Up {
 		r.add(finding.RedisDown, conf.Alerts.After, nil,
-			"redis is down, so the affected strict limits follow their on_outage setting: %s", stats.Trouble)
+			"Redis is down, so the affected strict limits follow their on_outage setting: %s", stats.Trouble)
 	} else if stats.Failing != "" {
 		r.add(finding.RedisDown, conf.Alerts.After, nil, "Calls to Redis keep failing, so their limits follow `on_outage`: %s", stats.Failing)
 	}

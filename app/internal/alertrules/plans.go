@@ -12,11 +12,8 @@ import (
 // plans reports the plans and limits that customers pay for and don't get.
 func (r *Rules) plans(after time.Duration) {
 	policies := r.from.Gateway.Snapshot().Policies
-	missing := policies.MissingPlans()
-	for _, plan := range slices.Sorted(maps.Keys(missing)) {
-		r.add(finding.PlanMissing, after, alerts.Labels{"plan": plan},
-			"plan %s is not in the configuration file, so its customers (%d) get 403: "+
-				"add the plan under `plans`, or find the customers with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
+	for _, plan := range slices.Sorted(maps.Keys(policies.MissingPlans())) {
+		r.add(finding.PlanMissing, after, alerts.Labels{"plan": plan}, "%s", r.from.MissingPlan(plan))
 	}
 	for _, l := range policies.IdleLimits() {
 		r.add(finding.PlanLimitIdle, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},

@@ -30,8 +30,11 @@ func (r *Rules) controlStore(conf *config.Config, crashed []string) {
 	if self.Error == "" && self.FileError == "" {
 		return
 	}
-	c := r.add(finding.ControlStore, conf.Alerts.After, nil,
-		"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
+	summary := cmp.Or(self.Error, "control.db cannot be written: "+self.FileError)
+	if self.Error != "" && self.FileError != "" && conf.Control.Backend() != "file" {
+		summary += "; control.db cannot be written either: " + self.FileError
+	}
+	c := r.add(finding.ControlStore, conf.Alerts.After, nil, "%s", summary)
 	awaitsMembers := conf.Control.Backend() == "raft" && self.Health == api.HealthAway && self.FileError == ""
 	memberCrashed := slices.ContainsFunc(conf.Control.Members, func(name string) bool { return slices.Contains(crashed, name) })
 	if awaitsMembers {

@@ -24,7 +24,7 @@ func (r *Rules) routes(found []outcome.Diagnosis, after time.Duration) {
 		switch {
 		case f.CalledPool != "":
 			c.Related = map[string][]string{finding.CalledPool: {f.CalledPool}}
-		case f.Reason == outcome.NoResponse:
+		case f.Reason == outcome.NoResponse, f.Reason == outcome.TimedOut, f.Reason == outcome.CertificateRejected:
 			c.Related = map[string][]string{finding.FailedPool: {f.Pool}}
 		case f.Reason == verdict.NoStore.String():
 			c.Related = map[string][]string{finding.Store: {"redis"}}

@@ -59,9 +59,7 @@ func forRoute(fault config.Fault) string {
 // forPolicy words an error in a Policy's own keys.
 func forPolicy(fault config.Fault) string {
 	switch fault.Kind {
-	case "":
-		return withoutItem(fault)
-	case faultkind.Misspelled:
+	case "", faultkind.Misspelled:
 		return withoutAdvice(fault)
 	case faultkind.UnknownDimension:
 		return withoutAdvice(fault) + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"

@@ -49,9 +49,9 @@ type Kind struct {
 	Causes   Causes   // kinds that can explain this one
 	Alerts   Alerting
 
-	IsLive       bool // whether the status detects it by itself, so it doesn't list the alert's condition too
-	IsAtOnePlace bool // whether it is pointless to say which gateways report it
-	Restates     bool // whether its details begin with the words of its title
+	IsFoundByStatus bool // whether the status detects it by itself, so it doesn't list the alert's condition too
+	OmitsReporters  bool // whether it is pointless to say which gateways report it
+	Restates        bool // whether its details begin with the words of its title
 }
 
 // Causes maps the name of a kind to a label. A finding of that kind is the cause if its subject is a value of that label.

@@ -17,11 +17,11 @@ var (
 var (
 	PoolDown = declare(Kind{
 		Name: "pool_down", Title: "Pool [{pool}] has no available endpoints",
-		Severity: Problem, Area: "pools", Page: "pools/{pool}", Alerts: ByDefault, IsLive: true,
+		Severity: Problem, Area: "pools", Page: "pools/{pool}", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	PoolDownElsewhere = declare(Kind{
 		Name: "pool_down", If: "gateways", Title: "Pool [{pool}] has no available endpoints at {gateways}",
-		Severity: Problem, Area: "pools", Page: "pools/{pool}", IsLive: true,
+		Severity: Problem, Area: "pools", Page: "pools/{pool}", IsFoundByStatus: true,
 	})
 	PoolDrained = declare(Kind{
 		Name: "pool_drained", Title: "Pool [{pool}] is drained",
@@ -33,15 +33,15 @@ var (
 	})
 	EndpointsLost = declare(Kind{
 		Name: "endpoints_lost", Title: "Pool [{pool}] has lost {lost} of {all} endpoints",
-		Severity: Notice, Area: "pools", Page: "pools/{pool}", Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "pools/{pool}",
 	})
 	BreakerOpen = declare(Kind{
 		Name: "breaker_open", Title: "Pool [{pool}] is recovering",
-		Severity: Notice, Area: "pools", Page: "pools/{pool}", Alerts: ByDefault, IsLive: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "pools/{pool}", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	BreakerOpenElsewhere = declare(Kind{
 		Name: "breaker_open", If: "gateways", Title: "Pool [{pool}] has an open breaker at {gateways}",
-		Severity: Notice, Area: "pools", Page: "pools/{pool}", IsLive: true,
+		Severity: Notice, Area: "pools", Page: "pools/{pool}", IsFoundByStatus: true,
 	})
 	DiscoveryFailing = declare(Kind{
 		Name: "discovery_failing", Title: "Pool [{pool}] can't look up its endpoints",
@@ -53,19 +53,19 @@ var (
 var (
 	PoolFull = declare(Kind{
 		Name: "pool_full", Title: "Pool [{pool}] is full{waiting}",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", Alerts: ByDefault, IsLive: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", Alerts: ByDefault, IsFoundByStatus: true, Causes: calledPool,
 	})
 	PoolFullElsewhere = declare(Kind{
 		Name: "pool_full", If: "gateways", Title: "Pool [{pool}] is full at {gateways}",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsLive: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
 	})
 	PoolMayBeFull = declare(Kind{
 		Name: "pool_full", If: "cause=testing", Title: "Pool [{pool}] may be overloaded",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsLive: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
 	})
 	EndpointsOverloaded = declare(Kind{
 		Name: "pool_full", If: "cause=endpoints", Title: "Pool [{pool}] has overloaded endpoints",
-		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsLive: true, Causes: calledPool,
+		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
 	})
 	GatewayOverloaded = declare(Kind{
 		Name: "gateway_overloaded", Title: "Gateway [{peer}] is overloaded{signal}",
@@ -73,7 +73,7 @@ var (
 	})
 	Shortage = declare(Kind{
 		Name: "shortage", Title: "Gateway [{peer}] is short of {resource}",
-		Severity: Problem, Area: "pools", Page: "overload", IsAtOnePlace: true,
+		Severity: Problem, Area: "pools", Page: "overload", OmitsReporters: true,
 	})
 	PermitsUnshared = declare(Kind{
 		Name: "permits_unshared", Title: "[Permits] are not shared by all gateways",
@@ -102,7 +102,7 @@ var (
 	RouteFailing = declare(Kind{
 		Name: "route_failing", If: "route", Title: "Route [{route}] is failing",
 		Severity: Problem, Area: "pools", Page: "routes", Alerts: ByDefault,
-		Causes: Causes{"pool_down": FailedPool, "pool_full": CalledPool, "redis_down": Store},
+		Causes: Causes{"pool_down": FailedPool, "pool_drained": FailedPool, "pool_full": CalledPool, "redis_down": Store},
 	})
 	ListenerFailing = declare(Kind{
 		Name: "route_failing", Title: "Clients of listener [{listener}] are being rejected",
@@ -154,7 +154,7 @@ var (
 var (
 	LimitExceeded = declare(Kind{
 		Name: "limit_exceeded", Title: "[{key|=The fleet}] is over its limit: {rate}/s limited",
-		Severity: Routine, Area: "limits", Page: "limits/{policy}", Alerts: OnRequest, IsLive: true,
+		Severity: Routine, Area: "limits", Page: "limits/{policy}", Alerts: OnRequest, IsFoundByStatus: true,
 	})
 	PolicyLimiting = declare(Kind{
 		Name: "policy_limiting", Title: "Policy [{policy}] is limiting {rate} requests per second",
@@ -174,15 +174,15 @@ var (
 	})
 	QuotaRunningOut = declare(Kind{
 		Name: "quota_running_out", Title: "[{key|=The fleet}] is running out of its quota {policy}",
-		Severity: Notice, Area: "limits", Page: "limits/{policy}", Alerts: ByDefault, IsLive: true,
+		Severity: Notice, Area: "limits", Page: "limits/{policy}", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	QuotaAtRisk = declare(Kind{
 		Name: "quota_running_out", If: "cause=risk", Title: "[{key|=The fleet}] has some risk of using up its quota {policy}",
-		Severity: Notice, Area: "limits", Page: "limits/{policy}", IsLive: true,
+		Severity: Notice, Area: "limits", Page: "limits/{policy}", IsFoundByStatus: true,
 	})
 	QuotaUsedUp = declare(Kind{
 		Name: "quota_running_out", If: "cause=used_up", Title: "[{key|=The fleet}] has used up its quota {policy}",
-		Severity: Problem, Area: "limits", Page: "limits/{policy}", IsLive: true,
+		Severity: Problem, Area: "limits", Page: "limits/{policy}", IsFoundByStatus: true,
 	})
 	CountsCrowded = declare(Kind{
 		Name: "counts_crowded", Title: "Policy [{policy}] is out of memory for new keys",
@@ -218,7 +218,7 @@ var (
 	})
 	PlanMissing = declare(Kind{
 		Name: "plan_missing", Title: "Plan [{plan}] is missing from the configuration file, so its customers get 403",
-		Severity: Problem, Area: "limits", Page: "customers?plan={plan}", Alerts: ByDefault,
+		Severity: Problem, Area: "limits", Page: "customers?plan={plan}", Alerts: ByDefault, Restates: true,
 	})
 	PlanLimitIdle = declare(Kind{
 		Name: "plan_limit_idle", Title: "Plan [{plan}] refers to policy {policy}, which does not exist",
@@ -226,7 +226,7 @@ var (
 	})
 	Anomaly = declare(Kind{
 		Name: "anomaly", Title: "Traffic for [{tenant|route|policy|pool|=the fleet}] is unusual",
-		Severity: Notice, Area: "limits", Page: "alerts/{anomaly}", Alerts: ByDefault, IsAtOnePlace: true,
+		Severity: Notice, Area: "limits", Page: "alerts/{anomaly}", Alerts: ByDefault, OmitsReporters: true,
 	})
 )
 
@@ -254,15 +254,15 @@ var (
 	})
 	FileMissing = declare(Kind{
 		Name: "file_missing", Title: "Gateway [{peer}] may be exposing protected routes",
-		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsLive: true,
+		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	ReloadFailed = declare(Kind{
 		Name: "reload_failed", Title: "Gateway [{peer}] could not reload its configuration",
-		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsLive: true,
+		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	ConfigDiffers = declare(Kind{
 		Name: "config_differs", Title: "Gateway [{peer}] is running a different configuration",
-		Severity: Notice, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsLive: true,
+		Severity: Notice, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsFoundByStatus: true,
 	})
 	CountsUnshared = declare(Kind{
 		Name: "counts_unshared", Title: "Gateway [{peer}] is not sharing limits",

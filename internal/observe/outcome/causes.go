@@ -88,7 +88,7 @@ var reasonRules = map[string]reasonRule{
 // explain returns the cause in words, and what to do about it.
 func (c Cause) explain() (text, advice string) {
 	if c.CalledPool != "" {
-		return "the application's own calls find pool " + c.CalledPool + " full", "Check that pool with weir backpressure"
+		return "pool " + c.CalledPool + " is too full to serve the application's own calls", "Check that pool with weir backpressure"
 	}
 	if c.Reason == Unanswered && c.Detail != "" {
 		return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"

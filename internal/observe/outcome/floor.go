@@ -12,67 +12,71 @@ const (
 
 	// floorWait is a second, less the time in which a client with that timeout connects and sends its request.
 	floorWait = 950 * time.Millisecond
-	// floorGap is how many steps may pass without a desertion before a run of them ends.
+	// floorGap is how many steps, beyond the clients' own wait, may pass without a departure before a run of them ends.
 	floorGap = 2
 )
 
-// desertions counts the requests whose clients have waited for floorWait and left without a response.
-type desertions struct {
-	deserted, all int
-	cause         Cause // of the latest one
+// giveUps counts the requests whose clients have waited for floorWait and left without a response.
+type giveUps struct {
+	abandoned, all int
+	cause          Cause         // of the latest one
+	longest        time.Duration // wait
 }
 
-func (d *desertions) add(e *Event) {
+func (d *giveUps) add(e *Event) {
 	isRefusedByWeir := e.Kind == Refusal && e.Reason != AppRefusal
 	if e.Group == nil || isRefusedByWeir {
 		return
 	}
 	d.all += e.Weight
 	if e.Reason == Unanswered && e.Wait >= floorWait {
-		d.deserted += e.Weight
+		d.abandoned += e.Weight
 		d.cause = e.Cause
+		d.longest = max(d.longest, e.Wait)
 	}
 }
 
-func (d *desertions) merge(other desertions) {
+func (d *giveUps) merge(other giveUps) {
 	d.all += other.all
-	d.deserted += other.deserted
-	if other.deserted > 0 {
+	d.abandoned += other.abandoned
+	d.longest = max(d.longest, other.longest)
+	if other.abandoned > 0 {
 		d.cause = other.cause
 	}
 }
 
-// floorWatch follows the desertions of a route.
+// floorWatch follows the abandoned requests of a route.
 type floorWatch struct {
-	recent      []desertions // of the last floorSteps
-	first, last int          // steps in which the current run began, and had its latest desertion
+	recent      []giveUps // of the last floorSteps
+	first, last int       // steps in which the current run began, and had its latest departure
 }
 
-// deserted is the evidence that nearly all clients give up.
-type deserted struct {
-	desertions
+// givingUp is the evidence that nearly all clients give up.
+type givingUp struct {
+	giveUps
 	first, last int // steps
 }
 
 // step takes the next record, and returns nil unless nearly all clients have given up for floorSteps.
-func (w *floorWatch) step(r *record) *deserted {
-	w.recent = appendLatest(w.recent, r.desertions, floorSteps)
-	hasEnded := w.last == 0 || r.step-w.last > floorGap
+func (w *floorWatch) step(r *record) *givingUp {
+	w.recent = appendLatest(w.recent, r.giveUps, floorSteps)
+	found := new(givingUp)
+	for _, d := range w.recent {
+		found.merge(d)
+	}
+	hasEnded := w.last == 0 || r.step-w.last > floorGap+int(found.longest/StepLength)
 	switch {
-	case r.desertions.deserted > 0 && hasEnded:
+	case r.giveUps.abandoned > 0 && hasEnded:
 		w.first, w.last = r.step, r.step
-	case r.desertions.deserted > 0:
+	case r.giveUps.abandoned > 0:
 		w.last = r.step
 	case hasEnded:
 		return nil
 	}
-	found := &deserted{first: w.first, last: w.last}
-	for _, d := range w.recent {
-		found.merge(d)
-	}
+	found.first, found.last = w.first, w.last
 	hasLasted := w.last-w.first+1 >= floorSteps
-	areNearlyAll := float64(found.deserted) >= floorShare*float64(found.all)
-	if !hasLasted || !areNearlyAll || found.deserted < floorRequests {
+	areNearlyAll := float64(found.abandoned) >= floorShare*float64(found.all)
+	if !hasLasted || !areNearlyAll || found.abandoned < floorRequests {
 		return nil
 	}
 	return found

@@ -18,6 +18,8 @@ func TestFloorIgnoresWhatWasLearned(t *testing.T) {
 		"nine in ten":           {steps(".....PPP", slow, impatient(45, 2*time.Second)), steps("..", served(1, 50))},
 		"a timeout of a second": {steps(".....P", impatient(50, 990*ms))},
 		"beside refusals":       {steps(".....P", impatient(50, 2*time.Second), refused("limited", 1, 500).from(9))},
+		"long timeouts in step": {steps("......PPPP", impatient(30, 15*time.Second).rarely(3))},
+		"long polls":            {steps("........", impatient(50, 0))},
 		"eight in ten":          {steps("........", slow, impatient(20, 2*time.Second))},
 		"fewer than twenty":     {steps("........", impatient(3, 2*time.Second))},
 		"quick cancellations":   {steps("........", impatient(50, 800*ms))},
@@ -37,5 +39,5 @@ func TestFloorIgnoresWhatWasLearned(t *testing.T) {
 func TestFullPoolBehindAServiceIsNamed(t *testing.T) {
 	r := newRig()
 	r.run(4, failed(40, 5).because(Cause{Kind: Error, Reason: ServerError, CalledPool: "stock"}))
-	r.wantSummary(t, "own calls find pool stock full")
+	r.wantSummary(t, "pool stock is too full")
 }

@@ -212,8 +212,8 @@ func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
 	if pool == "" {
 		whole := w.refusals.step(r, background{Judge: s.Judge, unrouted: s.unrouted, strays: s.strays})
 		lost = cmp.Or(whole, w.paths.step(r, background{Judge: s.Judge}))
-		if deserted := w.floor.step(r); deserted != nil && f == nil {
-			return describeDesertion(deserted)
+		if abandoned := w.floor.step(r); abandoned != nil && f == nil {
+			return describeGivingUp(abandoned)
 		}
 		if f == nil && lost == nil && s.Tolerated < 1 {
 			f = w.errors.findBrokenPath(s.now, s.waits.familiar)

@@ -54,7 +54,7 @@ func (r *recorder) flush(b *batch) {
 			t = entry(&r.tallies, e.Place)
 			t.route = e.Route
 		}
-		t.desertions.add(e)
+		t.giveUps.add(e)
 		if e.Kind == Departure && e.Wait < r.due(e) {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
 		} else {

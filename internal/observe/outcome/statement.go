@@ -77,9 +77,9 @@ func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
 	return s
 }
 
-func describeDesertion(f *deserted) *statement {
+func describeGivingUp(f *givingUp) *statement {
 	s := &statement{
-		symptom: fmt.Sprintf("failed %.0f%% of its last %d requests", 100*float64(f.deserted)/float64(f.all), f.all),
+		symptom: fmt.Sprintf("left %.0f%% of its last %d requests unanswered", 100*float64(f.abandoned)/float64(f.all), f.all),
 		extent:  "Each of those clients waited for a second or more",
 		first:   f.first,
 		last:    f.last,

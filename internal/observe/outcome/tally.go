@@ -31,7 +31,7 @@ type counts struct {
 	worked, failed, gaveUp clients // by caller
 	callers                clients // those three, and the ones that the application has refused
 
-	desertions desertions
+	giveUps giveUps
 }
 
 type groupTally struct {
@@ -122,7 +122,7 @@ func (c *counts) merge(d *counts) {
 	c.failed.merge(d.failed)
 	c.gaveUp.merge(d.gaveUp)
 	c.callers.merge(d.callers)
-	c.desertions.merge(d.desertions)
+	c.giveUps.merge(d.giveUps)
 }
 
 func (g *groupTally) merge(h *groupTally) {

@@ -4,7 +4,7 @@ package faultkind
 
 // The kinds. Most errors have none.
 const (
-	NeedsSection     = "needs_section"     // The cure is in another section of the file.
+	NeedsSection     = "needs_section"     // The fix is in another section of the file.
 	Misspelled       = "misspelled"        // The error suggests the name that was probably meant.
 	UnknownDimension = "unknown_dimension" // No dimension has that name, or a similar one.
 	UnknownRoute     = "unknown_route"     // No route has that name.

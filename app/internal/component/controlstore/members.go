@@ -48,7 +48,7 @@ func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool)
 			warn(v, "member %s is %s", m.Name, m.Role)
 		}
 	}
-	// While the store is away, its error says what it waits for. Otherwise the gateway's error is that of its Raft directory.
+	// An unavailable store's error already names the missing members. A healthy store's error already includes the Raft error.
 	isAway := self.Health == api.HealthAway
 	if raft.Waiting != "" && !quiet && !isAway {
 		warn(v, "raft: %s", raft.Waiting)

@@ -200,19 +200,34 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 	if len(gone) == 0 {
 		return warnings
 	}
-	names := map[string][]string{} // by plan
-	for c := range r.directory.Billable() {
-		if gone[c.Plan] > 0 && !r.directory.InFile(c.Name) {
-			names[c.Plan] = append(names[c.Plan], c.Name)
+	for _, plan := range slices.Sorted(maps.Keys(gone)) {
+		if names := r.storedCustomersOf(plan); len(names) > 0 {
+			warnings = append(warnings, describeMissingPlan(plan, names))
 		}
 	}
-	for _, plan := range slices.Sorted(maps.Keys(names)) {
-		slices.Sort(names[plan])
-		warnings = append(warnings, fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
-			"add the plan under `plans`, or run weir customers move --plan %[1]s --to PLAN",
-			plan, printable.Count(len(names[plan]), "customer"), some(names[plan])))
-	}
 	return warnings
+}
+
+// DescribeMissingPlan says who is refused because the file lacks a plan, and what to do.
+func (r *Registry) DescribeMissingPlan(plan string) string {
+	return describeMissingPlan(plan, r.storedCustomersOf(plan))
+}
+
+// storedCustomersOf returns the sorted names of a plan's customers that are not in the file.
+func (r *Registry) storedCustomersOf(plan string) (names []string) {
+	for c := range r.directory.Billable() {
+		if c.Plan == plan && !r.directory.InFile(c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func describeMissingPlan(plan string, customers []string) string {
+	return fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
+		"add the plan under `plans`, or run weir customers move --plan %[1]s --to PLAN",
+		plan, printable.Count(len(customers), "customer"), some(customers))
 }
 
 // isStored reports whether the store has an entry for a customer, also a deleted one.

@@ -1,8 +1,6 @@
 package dashboard
 
 import (
-	"fmt"
-
 	"weir/alerts"
 	"weir/internal/observe/finding"
 	"weir/internal/observe/outcome"
@@ -10,15 +8,16 @@ import (
 
 // This file has the conditions that reach the status of all gateways, but raise no alert.
 
-func held(kind *finding.Kind, labels alerts.Labels, summary string) alerts.Held {
+// held returns a condition. Older releases merge conditions by key too, so its format must stay.
+func held(kind *finding.Kind, key string, labels alerts.Labels, summary string) alerts.Held {
 	c := alerts.Condition{Kind: kind.Name, Labels: labels, Severity: kind.AlertSeverity(), Summary: summary}
-	return alerts.Held{Condition: c, Key: fmt.Sprintf("%s%q", kind.Name, labels)}
+	return alerts.Held{Condition: c, Key: key}
 }
 
 // shortages returns the resources that the gateway lacks.
 func (d *Dashboard) shortages() (all []alerts.Held) {
 	for _, s := range d.from.Gateway.Shortages() {
-		h := held(finding.Shortage, alerts.Labels{"peer": d.node, "resource": s.Resource}, s.Summary)
+		h := held(finding.Shortage, "shortage/"+d.node+"/"+s.Resource, alerts.Labels{"peer": d.node, "resource": s.Resource}, s.Summary)
 		h.Since = s.Since
 		all = append(all, h)
 	}
@@ -29,7 +28,8 @@ func (d *Dashboard) shortages() (all []alerts.Held) {
 func (d *Dashboard) routeNotices() (all []alerts.Held) {
 	for _, f := range d.from.Gateway.Diagnoses() {
 		if f.IsNotice {
-			all = append(all, held(noticeKind(f), alerts.Labels{"listener": f.Listener, "route": f.Route}, f.Summary))
+			labels := alerts.Labels{"listener": f.Listener, "route": f.Route}
+			all = append(all, held(noticeKind(f), "refusing/"+f.Listener+"/"+f.Route, labels, f.Summary))
 		}
 	}
 	return all

@@ -3,7 +3,6 @@ package dashboard
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"weir/config"
 )
@@ -18,8 +17,12 @@ func (d *Dashboard) accessWarnings() (all []string) {
 			all = append(all, w.Message)
 		}
 	}
-	if d.from.Gateway.Customers.Plans()[""] > 0 {
-		all = appendNew(all, active.Conf.WithoutPlanWarning())
+	// If such a customer is in the file, the file has the warning already.
+	isInFile := slices.ContainsFunc(active.Conf.Customers, func(c config.Customer) bool { return c.Plan == "" })
+	if d.from.Gateway.Customers.Plans()[""] > 0 && !isInFile {
+		if warning := active.Conf.WithoutPlanWarning(); warning != "" {
+			all = append(all, warning)
+		}
 	}
 	for _, t := range d.from.Gateway.Snapshot().Policies.Tallies() {
 		// It is normal for public routes to lack a built-in dimension, such as customer.
@@ -30,12 +33,4 @@ func (d *Dashboard) accessWarnings() (all []string) {
 		}
 	}
 	return all
-}
-
-// appendNew appends a warning, unless one of all ends with it.
-func appendNew(all []string, warning string) []string {
-	if warning == "" || slices.ContainsFunc(all, func(w string) bool { return strings.HasSuffix(w, warning) }) {
-		return all
-	}
-	return append(all, warning)
 }

@@ -59,8 +59,8 @@ func New(p component.Process, from Sources, all *sinks.Registry) *Stream {
 	from.Usage.OnFlush(func(r usage.Record) { s.events.Counted(r, from.Config.Conf().Events.Quiet) })
 	from.Usage.Minutes("events", s.events.Minute)
 	all.Add(s.events.Stats)
-	all.AddAlerted(s.events.Warnings)
-	all.AddAlerted(s.heldWarnings)
+	all.AddAlertWarnings(s.events.Warnings)
+	all.AddAlertWarnings(s.heldWarnings)
 	return s
 }
 

@@ -71,13 +71,13 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 	m.handover = m.newHandover(f)
 	all.Add(m.recorder.Sinks)
 	all.AddWarnings(m.hashKey.warnings)
-	all.AddAlerted(m.recorder.JournalWarnings)
+	all.AddAlertWarnings(m.recorder.JournalWarnings)
 	all.AddWarnings(m.recorder.OverflowWarnings)
-	all.AddAlerted(func() []string { return m.proof.GapWarnings(m.zone) })
+	all.AddAlertWarnings(func() []string { return m.proof.GapWarnings(m.zone) })
 	all.AddWarnings(m.proof.Warnings)
 	m.upkeep = m.newUpkeep(f, all)
 	m.biller = m.newBiller(f)
-	all.AddAlerted(m.biller.GapWarnings)
+	all.AddAlertWarnings(m.biller.GapWarnings)
 	all.AddWarnings(m.biller.Warnings)
 	return m, nil
 }

@@ -40,8 +40,10 @@ func (r *Registry) Add(stats func() []telemetry.SinkStats) { r.stats = append(r.
 // AddWarnings adds a source of warnings that concern no single sink, such as a journal.
 func (r *Registry) AddWarnings(warnings func() []string) { r.warnings = append(r.warnings, warnings) }
 
-// AddAlerted is AddWarnings for trouble that an alert rule finds, and so reports to the status.
-func (r *Registry) AddAlerted(warnings func() []string) { r.alerted = append(r.alerted, warnings) }
+// AddAlertWarnings is AddWarnings for trouble that an alert rule finds, and so reports to the status.
+func (r *Registry) AddAlertWarnings(warnings func() []string) {
+	r.alerted = append(r.alerted, warnings)
+}
 
 // Stats returns the state of every sink.
 func (r *Registry) Stats() (all []telemetry.SinkStats) {

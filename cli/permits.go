@@ -38,9 +38,10 @@ func tenantRows(name string, tenants []pool.TenantView) (rows [][]any) {
 	}
 	weight := func(t pool.TenantView) float64 { return max(t.Share, t.Refused/max(1, refused)) }
 	byWeight := func(a, b pool.TenantView) int { return cmp.Compare(weight(b), weight(a)) }
+	isMeasured := slices.ContainsFunc(tenants, func(t pool.TenantView) bool { return t.Permits > 0 })
 	for _, t := range slices.SortedStableFunc(slices.Values(tenants), byWeight) {
 		share, permits := "-", "-"
-		if t.Permits > 0 {
+		if isMeasured {
 			share, permits = workShare(t), fmt.Sprintf("%.1f", t.Permits)
 		}
 		rows = append(rows, []any{name, tenantName(t.Name), share, permits, decimal(t.Waiting), decimal(t.Refused)})

@@ -36,7 +36,7 @@ func TestStatusShowsTheFleetsPermitsAndTenants(t *testing.T) {
 	if err := report.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	expectLines(t, out.String(), "db 20 19 140 3 gw-2", "db acme 75% 15.0", `db \u001b[2J\u0009x 20% 4.0`, "db (no value) <1% 0.0")
+	expectLines(t, out.String(), "db 20 19 140 3 gw-2", "db acme 75% 15.0 0 0", `db \u001b[2J\u0009x 20% 4.0 0 0`, "db (no value) <1% 0.0 0 0")
 	if strings.Contains(out.String(), "sidecar") {
 		t.Errorf("a pool with its own permits is listed as shared:\n%s", &out)
 	}

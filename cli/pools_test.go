@@ -78,7 +78,7 @@ func TestRoutesListsListenersAndCertificates(t *testing.T) {
 	if err := r.print(&out, now); err != nil {
 		t.Fatal(err)
 	}
-	expectLines(t, out.String(), "orders GET shop.test/orders api - - - - -", "rest /* respond 404 - - - - -",
+	expectLines(t, out.String(), "orders GET shop.test/orders api - - - - - - - -", "rest /* respond 404 - - - - - - - -",
 		"web :443 HTTP/2 with TLS 7", "old.test 2027-01-02 11:00 (expired) old.pem", "shop.test 2027-01-03 13:00 (in 1 day) ACME")
 }
 

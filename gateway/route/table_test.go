@@ -131,7 +131,7 @@ func TestMatchTheRest(t *testing.T) {
 		if got := table.Match(h) == 0; got != (why == "") {
 			t.Errorf("%+v on %+v: %v", r, h, got)
 		}
-		if steps := table.Explain(h); len(steps) != 1 || steps[0] != (Step{0, why == "", why}) {
+		if steps := table.Explain(h); len(steps) != 1 || steps[0].Rule != 0 || steps[0].Matched != (why == "") || steps[0].Why != why {
 			t.Errorf("%+v on %+v: explained as %+v", r, h, steps)
 		}
 	}
@@ -184,7 +184,7 @@ func TestFirstMatchWins(t *testing.T) {
 		t.Errorf("an empty table matches %d", got)
 	}
 	steps := table.Explain(&head{method: "GET", host: "api.example", path: "/v1/users"})
-	want := []Step{{0, false, `method "GET" is not one of POST`}, {1, false, "header x-beta is missing"}, {2, true, ""}}
+	want := []Step{{Why: `method "GET" is not one of POST`}, {Rule: 1, Why: "header x-beta is missing"}, {Rule: 2, Matched: true}}
 	if len(steps) != 3 || steps[0] != want[0] || steps[1] != want[1] || steps[2] != want[2] {
 		t.Errorf("explained as %+v", steps)
 	}

@@ -178,7 +178,7 @@ func TestCustomersOfAMissingPlanAreNamed(t *testing.T) {
 	})
 	must(t, err)
 	f.Follow()
-	expectWarning(t, f.Warnings(), `the plan "former" is not in the configuration file, so requests from 2 customers (ada, bolt)`)
+	expectWarning(t, []string{f.DescribeMissingPlan("former")}, `the plan "former" is not in the configuration file, so requests from 2 customers (ada, bolt)`)
 }
 
 func TestKeysThatOutlastTheirCustomerAreReportedWhenTheyWorkAgain(t *testing.T) {

@@ -74,6 +74,9 @@ func (c *Config) With(extras []Extra, without ...string) (*Config, error) {
 	if len(all) > 0 {
 		return nil, all
 	}
+	for i := first; i < len(out.Policies); i++ {
+		out.Policies[i].literalWarnings = c.warningsOfLiterals(&out.Policies[i])
+	}
 	return &out, nil
 }
 

@@ -57,6 +57,8 @@ type Policy struct {
 	reading       *byte  // shared by copies; see Same
 
 	byDescriptor bool
+
+	literalWarnings []string // of a policy from the API, kept because finding them parses its expressions
 }
 
 // Override is a different limit for requests that meet When.

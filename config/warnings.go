@@ -125,10 +125,8 @@ func (c *Config) StoredWarnings() (all Faults) {
 			all = append(all, w)
 		}
 		if p := &c.Policies[i]; p.api {
-			for _, e := range p.conditions() {
-				if text := c.neverMatches(e); text != "" {
-					all = append(all, Fault{File: "policy " + p.Name, Message: text})
-				}
+			for _, text := range p.literalWarnings {
+				all = append(all, Fault{File: "policy " + p.Name, Message: text})
 			}
 			if text := cmp.Or(idle[i], c.unprovenWarning(p)); text != "" {
 				all = append(all, Fault{File: "policy " + p.Name, Message: text})

@@ -79,6 +79,16 @@ func (p *Policy) conditions() iter.Seq2[string, string] {
 	}
 }
 
+// warningsOfLiterals returns what neverMatches says about a policy's expressions.
+func (c *Config) warningsOfLiterals(p *Policy) (all []string) {
+	for _, source := range p.conditions() {
+		if text := c.neverMatches(source); text != "" {
+			all = append(all, text)
+		}
+	}
+	return all
+}
+
 // neverMatches describes an expression's first literal that no request can match, or returns "".
 func (c *Config) neverMatches(source string) string {
 	if c.known.exprs.env == nil || !strings.ContainsAny(source, `"'`) {

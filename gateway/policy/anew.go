@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"weir/config"
@@ -20,6 +22,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 	warn := func(format string, args ...any) {
 		warnings = append(warnings, config.Fault{Message: fmt.Sprintf(format, args...)})
 	}
+	removed := sync.OnceValue(func() map[likeness]string { return old.removedIn(whole) })
 	for _, p := range s.policies {
 		was := old.byName[p.Name]
 		for _, name := range p.FormerNames {
@@ -28,7 +31,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			}
 		}
 		if was == nil {
-			switch from := old.renamedTo(p, whole); {
+			switch from := removed()[p.likeness()]; {
 			case from == "":
 			case slices.Contains(old.byName[from].FormerNames, p.Name):
 				warn("%s", quota.FormerNameWarning(p.Name, from))
@@ -98,15 +101,24 @@ func (p *policy) resumes() bool {
 	return v.strict == nil && v.counter != nil && !v.counter.Empty()
 }
 
-// renamedTo returns the policy of s that whole lacks and that is like p, or "".
-func (s *Set) renamedTo(p *policy, whole *config.Config) string {
-	for _, was := range s.policies {
-		alike := was.remembers() && was.Algorithm == p.Algorithm && slices.Equal(was.Dimensions, p.Dimensions)
-		if alike && !slices.ContainsFunc(whole.Policies, func(c config.Policy) bool { return c.Name == was.Name }) {
-			return was.Name
+// likeness is what a policy keeps when it is only renamed.
+type likeness struct{ algorithm, dimensions string }
+
+func (p *policy) likeness() likeness { return likeness{p.Algorithm, strings.Join(p.Dimensions, ",")} }
+
+// removedIn returns the first name of each likeness among the policies of s that whole lacks, and whose counts matter.
+func (s *Set) removedIn(whole *config.Config) map[likeness]string {
+	stays := make(map[string]bool, len(whole.Policies))
+	for i := range whole.Policies {
+		stays[whole.Policies[i].Name] = true
+	}
+	removed := map[likeness]string{}
+	for _, was := range slices.Backward(s.policies) {
+		if was.remembers() && !stays[was.Name] {
+			removed[was.likeness()] = was.Name
 		}
 	}
-	return ""
+	return removed
 }
 
 // keeps reports whether what was spent at an earlier variant counts at v.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -124,8 +125,8 @@ func (s *Set) pickByKey(p *policy, r *request.Request, dims []int, last int) int
 	if when := p.condition(row); when != nil && known(when) {
 		row = 0
 	}
-	consider := func(candidates []candidate) {
-		for _, c := range candidates {
+	consider := func(candidates iter.Seq[candidate]) {
+		for c := range candidates {
 			holds := c.when == nil
 			if !holds && known(c.when) {
 				holds, _ = c.when.Bool(r)
@@ -135,11 +136,13 @@ func (s *Set) pickByKey(p *policy, r *request.Request, dims []int, last int) int
 			}
 		}
 	}
-	consider(p.overrides.always)
+	consider(slices.Values(p.overrides.always))
 	for _, by := range p.overrides.by {
-		if slices.Contains(dims, by.dim) {
-			value, _ := r.Dimension(by.dim)
-			consider(by.values[value])
+		if !slices.Contains(dims, by.dim) {
+			continue
+		}
+		if at, ok := by.values[by.valueOf(r)]; ok {
+			consider(at.all)
 		}
 	}
 	if p.columns == 1 {

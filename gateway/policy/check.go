@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
@@ -267,20 +266,10 @@ func (q *CheckQuestion) describe(r *request.Request) (unknown []string) {
 
 // routeOf returns the policies that a listener would try for r.
 func (s *Set) routeOf(r *request.Request) *Route {
-	if showsUsage(s.conf, r.Route) {
+	if s.showsUsage[r.Route] {
 		return s.ForRoute(r.Route).Named()
 	}
 	return s.ForRoute(r.Route)
-}
-
-// showsUsage reports whether a route has usage: true. Only the policies that name it apply there.
-func showsUsage(c *config.Config, route string) bool {
-	for i := range c.Routes {
-		if r := &c.Routes[i]; r.Usage && r.Name == route {
-			return true
-		}
-	}
-	return false
 }
 
 // planNamed is plan for the named policies alone. Their routes matter only if r is routed.

@@ -26,6 +26,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
 	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
+	s.memory = int64(c.Budgets().Limiter)
 	s.pools = map[*policy][]Pool{}
 	s.forLimits = map[time.Duration]string{}
 	maps.Copy(s.keyGroups, old.keyGroups)
@@ -89,18 +90,19 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
 		}
 	}
-	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > s.maxFixed() {
-		return nil, fmt.Errorf("%d policies and overrides need at least %d MiB, "+
-			"which is more than half of node.limiter_memory: raise that setting to %d MiB, or remove some policies or overrides",
-			len(s.variants), s.fixed>>20, 2*s.fixed>>20+1)
+	if err := s.checkFixedMemory(); err != nil {
+		return nil, err
 	}
 
 	// Index the policies for all routes. A route that has its own starts from those.
 	s.anyRoute = &Route{selection: selection{set: s, policies: s.policies}}
+	s.showsUsage = map[string]bool{}
+	s.byRoute = map[string][]*policy{}
 	var usageRoutes []string
 	for i := range c.Routes {
 		if c.Routes[i].Usage {
 			usageRoutes = append(usageRoutes, c.Routes[i].Name)
+			s.showsUsage[c.Routes[i].Name] = true
 		}
 	}
 	for i, p := range s.policies {
@@ -108,7 +110,11 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		if p.CountsRequestLimits() {
 			s.forLimits[p.length()] = p.Name
 		}
+		if p.Algorithm == "adaptive" {
+			s.adaptive = append(s.adaptive, p)
+		}
 		if len(p.Routes) == 0 && !p.ByDescriptor() {
+			s.everywhere = append(s.everywhere, p)
 			s.anyRoute.everywhere.add(i, p.when, rules)
 			s.anyRoute.WantsToken = s.anyRoute.WantsToken || p.wantsToken && p.enforces()
 		}
@@ -118,6 +124,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if s.routes[name] == nil {
 				s.routes[name] = new(*s.anyRoute)
 			}
+			s.byRoute[name] = append(s.byRoute[name], p)
 			r := s.routes[name]
 			r.own.add(i, p.when, rules)
 			r.WantsToken = r.WantsToken || p.wantsToken && p.enforces()
@@ -142,8 +149,6 @@ func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 	}
 }
 
-func (s *Set) maxFixed() int64 { return int64(s.conf.Node.LimiterMemory) / 2 }
-
 // keyGroup returns a number that stands for the dimensions and the hasher of a key.
 func (s *Set) keyGroup(dims []int, shared bool) int {
 	group := fmt.Sprint(dims, shared)
@@ -151,19 +156,21 @@ func (s *Set) keyGroup(dims []int, shared bool) int {
 	return s.keyGroups[group]
 }
 
-// FitsBeside reports whether there is memory for the policies of both sets.
-func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
-
 // reuse takes over an unchanged policy of old whose order is above after, or returns nil. That keeps one change among many policies
-// cheap. Counts and adaptive policies are always compiled again, because Install updates them.
+// cheap. Adaptive policies and those with `distinct` are always compiled again, because Install updates them.
 func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 	p := old.byName[c.Name]
-	if p == nil || !p.Same(c) || p.order <= after || p.parent != s.byName[c.Parent] || old.rules.Env != s.rules.Env ||
-		c.Counts() || c.Algorithm == "adaptive" {
+	isUnchanged := p != nil && p.Same(c) && p.parent == s.byName[c.Parent] && old.rules.Env == s.rules.Env
+	if !isUnchanged || p.order <= after || p.distinct != nil || c.Algorithm == "adaptive" {
 		return nil
 	}
 	for _, v := range p.variants {
 		s.variants[v.identity] = v
+		s.countFixed(v)
+		if v.counter != nil {
+			s.counters[v.counter.ID()] = v.counter
+			s.addFormersOf(v)
+		}
 	}
 	return p
 }
@@ -171,8 +178,8 @@ func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 // ForRoute returns the policies of a route. Before Install, pass the route's pools: its adaptive policies follow their pressure.
 func (s *Set) ForRoute(name string, pools ...Pool) *Route {
 	for _, pool := range pools {
-		for _, p := range s.policies {
-			if p.Algorithm == "adaptive" && p.covers(name) && !slices.Contains(s.pools[p], pool) {
+		for _, p := range s.adaptive {
+			if p.covers(name) && !slices.Contains(s.pools[p], pool) {
 				s.pools[p] = append(s.pools[p], pool)
 			}
 		}
@@ -182,13 +189,22 @@ func (s *Set) ForRoute(name string, pools ...Pool) *Route {
 
 // Names returns the names of the policies that are configured for a route.
 func (s *Set) Names(route string) (names []string) {
-	onlyNamed := showsUsage(s.conf, route)
-	for _, p := range s.policies {
-		if p.covers(route) && (!onlyNamed || len(p.Routes) > 0) {
+	all := slices.Clone(s.byRoute[route])
+	if !s.showsUsage[route] {
+		all = append(all, s.everywhere...)
+	}
+	slices.SortFunc(all, func(a, b *policy) int { return a.order - b.order })
+	for _, p := range all {
+		if !p.ByDescriptor() {
 			names = append(names, p.Name)
 		}
 	}
 	return names
+}
+
+// isConfiguredFor reports whether Names has p.
+func (s *Set) isConfiguredFor(p *policy, route string) bool {
+	return p.covers(route) && (len(p.Routes) > 0 || !s.showsUsage[route])
 }
 
 func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error) {

@@ -18,8 +18,10 @@ type counter struct {
 	*limiter.CountTable
 	family   string
 	variants []*variant
-	formers  []uint64   // tables whose counts belong to this one
-	rehashed []rehashed // set by Install
+	formers  []uint64 // tables whose counts belong to this one
+
+	isInstalled bool
+	rehashed    []rehashed // set by the first Install
 }
 
 // rehashed is a table of the same count whose keys have other hashes. A key's units can only follow when it has a request.
@@ -91,20 +93,27 @@ func (g *Registry) installCounts(s *Set) {
 			g.Quotas.SaveUnits(id, v.spec.Calendar)
 		}
 		c.Install(v.spec, use, now)
-
-		for _, n := range append(p.renamings(naming{}), naming{}) {
-			c.findRehashed(g, s.tableOf(v, n, hashedBySecret), s.rules.Hasher)
-			for _, name := range clusterNames {
-				c.findRehashed(g, s.tableOf(v, n, hashedByName(name)), request.ClusterHasher(name))
-			}
+		if !c.isInstalled {
+			c.rehashed = s.findRehashed(v, clusterNames)
+			c.isInstalled = true
 		}
 	}
 }
 
-func (c *counter) findRehashed(g *Registry, id uint64, hasher limiter.Hasher) {
-	if t := g.Counts.Lookup(id); t != nil {
-		c.rehashed = append(c.rehashed, rehashed{table: t, hasher: hasher})
+// findRehashed returns the tables that have a variant's count under other hashes.
+func (s *Set) findRehashed(v *variant, clusterNames []string) (found []rehashed) {
+	add := func(id uint64, hasher limiter.Hasher) {
+		if t := s.registry.Counts.Lookup(id); t != nil {
+			found = append(found, rehashed{table: t, hasher: hasher})
+		}
 	}
+	for _, n := range append(v.policy.renamings(naming{}), naming{}) {
+		add(s.tableOf(v, n, hashedBySecret), s.rules.Hasher)
+		for _, name := range clusterNames {
+			add(s.tableOf(v, n, hashedByName(name)), request.ClusterHasher(name))
+		}
+	}
+	return found
 }
 
 // recall adds what r's key has spent under other hashes to its count.

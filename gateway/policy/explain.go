@@ -1,8 +1,6 @@
 package policy
 
 import (
-	"slices"
-
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/limiter"
@@ -51,10 +49,9 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 	uses := b.uses
 	entitled := s.entitlementOf(r.Caller.Plan, r.Caller.Customer)
 	first := len(uses) // that refuses
-	ofRoute := s.Names(r.Route)
 	for _, p := range s.policies {
 		i := p.indexIn(uses)
-		if i < 0 && !slices.Contains(ofRoute, p.Name) {
+		if i < 0 && !s.isConfiguredFor(p, r.Route) {
 			continue
 		}
 		call := r

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -115,23 +116,42 @@ func (in *inquiry) searchSpelling(s *selection) {
 
 // eachPossible is index.each for a request with unknown parts. holds is true if the item's condition needs no further check.
 func (in *inquiry) eachPossible(ix *index, visit func(item int, holds bool)) {
-	visitAll := func(list []candidate, isSure bool) {
-		for i := 0; i < len(list) && !in.isDone(); i++ {
-			visit(list[i].item, isSure && list[i].when == nil)
-		}
-	}
-	visitAll(ix.always, true)
-	for _, b := range ix.by {
-		if in.unknown.Dimensions&(1<<b.dim) == 0 {
-			value, _ := in.r.Dimension(b.dim)
-			visitAll(b.values[value], true)
-			continue
-		}
-		for _, list := range b.values {
-			if visitAll(list, false); in.isDone() {
-				return
+	in.visitAll(slices.Values(ix.always), true, visit)
+	for i := range ix.by {
+		b := &ix.by[i]
+		isKnown := b.dim >= 0 && in.unknown.Dimensions&(1<<b.dim) == 0 && len(b.valueOf(in.r)) <= expr.MaxValue
+		switch {
+		case isKnown:
+			if at, ok := b.values[b.valueOf(in.r)]; ok {
+				in.eachPossibleOf(at, visit)
+			}
+		case len(b.all) > 0:
+			in.visitAll(slices.Values(b.all), false, visit)
+		case in.unknown.Dimensions&(1<<b.dim) != 0:
+			for _, at := range b.values {
+				if in.visitAll(at.all, false, visit); in.isDone() {
+					return
+				}
 			}
 		}
+	}
+}
+
+func (in *inquiry) eachPossibleOf(at branch, visit func(item int, holds bool)) {
+	if !in.isDone() {
+		visit(at.first.item, at.first.when == nil)
+	}
+	if at.rest != nil {
+		in.eachPossible(at.rest, visit)
+	}
+}
+
+func (in *inquiry) visitAll(list iter.Seq[candidate], isSure bool, visit func(item int, holds bool)) {
+	for c := range list {
+		if in.isDone() {
+			return
+		}
+		visit(c.item, isSure && c.when == nil)
 	}
 }
 
@@ -232,7 +252,7 @@ func (in *inquiry) chargesAncestor(s *selection, child *policy) bool {
 		return false
 	}
 	route := in.r.Route
-	isSelected := p.covers(route) && (len(p.Routes) > 0 || !showsUsage(s.set.conf, route))
+	isSelected := s.set.isConfiguredFor(p, route)
 	if !isSelected || in.isNamed && !slices.Contains(s.policies, p) {
 		return true
 	}

@@ -19,6 +19,7 @@ func (s *Set) Lean(rules *request.Rules) *Set {
 		payerSalt:    s.payerSalt,
 		customerDim:  s.customerDim,
 		tenants:      s.tenants,
+		memory:       s.memory,
 		aging:        s.aging,
 		registry:     s.registry,
 		rules:        rules,

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"weir/gateway/internal/busiest"
@@ -12,17 +14,60 @@ import (
 
 // tableBytes is how much memory the buckets and counts of all policies may take.
 func (s *Set) tableBytes() int64 {
-	budget := int64(s.conf.Budgets().Limiter)
+	budget := s.memory
 	return max(budget-s.fixed, budget/2) - s.penaltyBytes
 }
 
 // bucketBytes is how much memory the buckets of one variant may take.
 func (s *Set) bucketBytes() int64 {
-	return max(int64(s.conf.Budgets().Limiter)/2, limiter.MinMaxBytes)
+	return max(s.memory/2, limiter.MinMaxBytes)
 }
 
+// ErrNoRoom is wrapped by the error for policies that don't fit in memory even while they are empty.
+var ErrNoRoom = errors.New("more than half of node.limiter_memory")
+
+// spaciousPart is the inverse of the share of maxFixed that limiters with all their shards may take. Further ones get the fewest
+// shards, so that the number of policies that fit doesn't depend on the cores.
+const spaciousPart = 8
+
+// maxFixed is how much memory the empty limiters may take.
+func (s *Set) maxFixed() int64 { return int64(s.conf.Node.LimiterMemory) / 2 }
+
+// hasRoomForSpacious reports whether the next limiter may have all its shards. The first one always does.
+func (s *Set) hasRoomForSpacious() bool { return s.spacious < s.maxFixed()/spaciousPart }
+
+// firstBytes returns the memory limit that a variant's limiter is made with, which sets its shards. Install raises it.
+func (s *Set) firstBytes(v *variant) int64 {
+	if v.isSpacious {
+		return s.bucketBytes()
+	}
+	return limiter.MinMaxBytes
+}
+
+// countFixed adds the memory that a variant takes while it is empty.
+func (s *Set) countFixed(v *variant) {
+	bytes := limiter.FixedBytes(s.firstBytes(v))
+	s.fixed += bytes
+	if v.isSpacious {
+		s.spacious += bytes
+	}
+}
+
+func (s *Set) checkFixedMemory() error {
+	if s.fixed <= s.maxFixed() {
+		return nil
+	}
+	// More memory also gives more limiters all their shards.
+	needed := 2 * (s.fixed + limiter.FixedBytes(0)) * spaciousPart / (spaciousPart - 1)
+	return fmt.Errorf("%d policies and overrides need at least %d MiB, which is %w: raise that setting to %d MiB, "+
+		"or remove some policies or overrides", len(s.variants), s.fixed>>20, ErrNoRoom, needed>>20+1)
+}
+
+// FitsBeside reports whether there is memory for the policies of both sets.
+func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
+
 // countBytes is how much memory one counter may take.
-func (s *Set) countBytes() int64 { return int64(s.conf.Budgets().Limiter) / 4 * 3 }
+func (s *Set) countBytes() int64 { return s.memory / 4 * 3 }
 
 // hasOpenKeys reports whether clients can make up keys of p.
 func (s *Set) hasOpenKeys(p *policy) bool {

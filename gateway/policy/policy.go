@@ -15,6 +15,7 @@ import (
 	"weir/config"
 	"weir/gateway/internal/respell"
 	"weir/gateway/internal/skips"
+	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
@@ -100,14 +101,16 @@ type variant struct {
 	uncounted bool           // nothing is spent: the limit is 0, or it is exempt from a rate
 
 	identity    string
-	share       uint64   // the start of identity
-	count       uint64   // equal for the variants that share their counts; the share of the first
-	continues   string   // the identity that it had in the configuration before, or ""
-	formerShare uint64   // under which older versions gossip its count; 0 if they don't
-	strictIDs   []uint64 // under which the store may have its keys, the current one first
-	savedAs     []uint64 // the same for its buckets on disk
+	share       uint64         // the start of identity
+	count       uint64         // equal for the variants that share their counts; the share of the first
+	continues   string         // the identity that it had in the configuration before, or ""
+	formers     []quota.Former // where older versions saved its count
+	formerShare uint64         // under which older versions gossip its count; 0 if they don't
+	strictIDs   []uint64       // under which the store may have its keys, the current one first
+	savedAs     []uint64       // the same for its buckets on disk
 
 	limiter     *limiter.Limiter
+	isSpacious  bool           // whether limiter has as many shards as the cores call for
 	counter     *counter       // of limiter; nil if that has buckets
 	strict      *strict.Policy // if set, the store decides, and limiter only during an outage
 	field       string         // its member of RateLimit-Policy
@@ -137,66 +140,6 @@ type use struct {
 	cleared  bool  // reset_when has reset the key, so n is not charged
 	taped    bool  // the policy's tape has the request, but not its end
 	asked    int64 // n up front, if taped
-}
-
-// index finds the conditions that may hold for a request without trying them all. A condition that requires certain values of a
-// dimension is looked up by value.
-type index struct {
-	always []candidate
-	by     []byValue
-}
-
-type byValue struct {
-	dim    int
-	values map[string][]candidate
-}
-
-type candidate struct {
-	item int
-	when *expr.Program // what is left to check; nil: nothing
-}
-
-// builtins are the dimensions that have a second name in expressions.
-var builtins = map[string]string{"request.method": "method", "request.host": "host", "request.path": "path"}
-
-func (ix *index) add(item int, when *expr.Program, rules *request.Rules) {
-	c := candidate{item, when}
-	if when == nil {
-		ix.always = append(ix.always, c)
-		return
-	}
-	eq, implied := when.Implies()
-	dim, known := rules.Lookup(cmp.Or(builtins[eq.Name], eq.Name))
-	if !implied || !known {
-		ix.always = append(ix.always, c)
-		return
-	}
-	if when.Exact() {
-		c.when = nil
-	}
-	i := slices.IndexFunc(ix.by, func(b byValue) bool { return b.dim == dim })
-	if i < 0 {
-		i, ix.by = len(ix.by), append(ix.by, byValue{dim, map[string][]candidate{}})
-	}
-	for _, v := range eq.Values {
-		if list := ix.by[i].values[v]; !slices.Contains(list, c) {
-			ix.by[i].values[v] = append(list, c)
-		}
-	}
-}
-
-// each visits the candidates for r.
-func (ix *index) each(r *request.Request, visit func(candidate)) {
-	for _, c := range ix.always {
-		visit(c)
-	}
-	for _, b := range ix.by {
-		if v, ok := r.Dimension(b.dim); ok {
-			for _, c := range b.values[v] {
-				visit(c)
-			}
-		}
-	}
 }
 
 // selection is the policies that may apply on one route.

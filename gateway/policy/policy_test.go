@@ -20,7 +20,10 @@ import (
 func TestPlanIsLinear(t *testing.T) {
 	conditions := []string{"", "tenant == 'a'", "'b' == tenant", "tenant in ['a', 'c']", "tenant == 'a' && user == 'u'", "request.method == 'POST'",
 		"request.path == '/x/1' && request.headers['x-no'] == '1'", "tenant != 'a'", "request.path.startsWith('/x/')", "request.query['q'] == '1'",
-		"tenant == '' || user == 'v'", "request.host == 'test.local'"}
+		"tenant == '' || user == 'v'", "request.host == 'test.local'",
+		"request.method == 'GET' && tenant == 'a'", "request.method == 'GET' && tenant in ['a', 'b', 'a'] && user == 'u'",
+		"request.method in ['GET', 'POST'] && request.query['q'] == '1' && user == 'v'", "tenant == 'a' && request.path == '/y'",
+		"request.method == 'GET' && request.host == 'test.local' && user in ['u', 'v']", "tenant == 'a' && tenant == 'b'"}
 	rapid.Check(t, func(rt *rapid.T) {
 		pick := func(name string, list ...string) string { return rapid.SampledFrom(list).Draw(rt, name) }
 		var b strings.Builder
@@ -66,6 +69,23 @@ func TestPlanIsLinear(t *testing.T) {
 			rt.Fatalf("got %v, want %v of\n%s", got, want, b.String())
 		}
 	})
+}
+
+func TestIndexSkipsConditionsThatShareTheirFirstEquality(t *testing.T) {
+	for _, when := range []string{"request.method == 'GET' && tenant == 't%d'", "user == 'u' && request.method in ['GET', 'PUT'] && tenant == 't%d'"} {
+		yaml := oneRoute + "dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: user, from: 'header:x-user'}]\npolicies:\n"
+		for i := range 200 {
+			yaml += fmt.Sprintf("  - {name: p%d, limit: 1, when: %q}\n", i, fmt.Sprintf(when, i))
+		}
+		g := newRegistry(t, yaml)
+		c := newCall("GET", "/")
+		c.fields = map[string]string{"x-tenant": "t150", "x-user": "u"}
+		var tried []int
+		g.current.Load().anyRoute.everywhere.each(c.request(g), func(c candidate) { tried = append(tried, c.item) })
+		if len(tried) > 3 || !slices.Contains(tried, 150) {
+			t.Errorf("%s: the conditions %v were tried, want 150 and at most one for each level", when, tried)
+		}
+	}
 }
 
 // tooLong reports whether p's condition demands a value of a dimension that is longer than expressions take. The index knows better

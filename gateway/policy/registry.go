@@ -131,7 +131,14 @@ type Set struct {
 	byFormerShare map[uint64]*variant
 
 	pools map[*policy][]Pool // behind the routes of each adaptive policy
-	lean  *Set               // result of Lean, or nil
+
+	adaptive   []*policy
+	everywhere []*policy            // those without routes
+	byRoute    map[string][]*policy // the others
+	showsUsage map[string]bool      // routes with usage: true, where only the policies that name them apply
+	memory     int64                // of all limiters
+	spacious   int64                // part of fixed for the limiters that have all their shards
+	lean       *Set                 // result of Lean, or nil
 }
 
 // Route is the policies of one route.
@@ -188,6 +195,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		s.lean.store = s.store
 	}
 	g.Quotas.Install(nil)
+	s.memory = int64(s.conf.Budgets().Limiter) // It follows the memory limit, which may be new.
 	g.budget.Set(s.tableBytes())
 	s.reserveForCustomers()
 	g.Penalties.SetMaxBytes(penaltyBytes(s.conf))

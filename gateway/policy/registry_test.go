@@ -41,6 +41,24 @@ func TestAdaptiveFollowsDemandAndPressure(t *testing.T) {
 	f("overloaded gateway", 60, 0, 2, 0, 1.1*limiter.MinFactor)
 }
 
+func TestUnchangedQuotaIsReusedAndKeepsCounting(t *testing.T) {
+	g := newRegistry(t, oneRoute+`policies: [{name: file, algorithm: quota, window: month, limit: 5}]`)
+	spend(g, 2, nil)
+	old := g.current.Load()
+	c, err := old.conf.With([]config.Extra{{Name: "other", Text: []byte("{limit: 100}")}})
+	mustDo(t, err)
+	rules, err := request.NewRules(c, old.rules.Hasher, old.rules.Errors)
+	mustDo(t, err)
+	s, err := g.Compile(c, rules)
+	mustDo(t, err)
+	g.Install(s)()
+	spend(g, 1, nil)
+	expect(t, "the policy", s.byName["file"], old.byName["file"])
+	expect(t, "counters", len(s.counters), 1)
+	expect(t, "former tables", len(s.formers), len(old.formers))
+	expect(t, "units left", left(t, g, "file", newCall("GET", "/")), 2)
+}
+
 func TestUnchangedPoliciesAreReused(t *testing.T) {
 	g := newRegistry(t, oneRoute+`policies: [{name: file, limit: 5, when: "request.headers['x-plan'] == 'free'"}]`)
 	old := g.current.Load()

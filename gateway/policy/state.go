@@ -29,6 +29,7 @@ func (s *Set) compileState(p *policy, old *Set) error {
 		if err := compile(v, old); err != nil {
 			return err
 		}
+		s.countFixed(v)
 		if p.Counts() {
 			s.compileFormers(v)
 		}
@@ -83,10 +84,12 @@ func (s *Set) compileBuckets(v *variant, old *Set) (err error) {
 	}
 	if was := old.variants[v.continues]; was != nil && was.counter == nil {
 		v.limiter = was.limiter
+		v.isSpacious = was.isSpacious
 		return nil
 	}
 	g := s.registry
-	o := limiter.Options{Budget: g.budget, MaxBytes: s.bucketBytes(), Epoch: g.epoch}
+	v.isSpacious = s.hasRoomForSpacious()
+	o := limiter.Options{Budget: g.budget, MaxBytes: s.firstBytes(v), Epoch: g.epoch}
 	if v.policy.gossips() {
 		o.Fleet, o.Share = g.fleet, v.share
 	}

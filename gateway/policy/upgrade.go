@@ -21,7 +21,6 @@ func (s *Set) compileFormers(v *variant) {
 	p := v.policy
 	if p.Scope == "cluster" && !p.seats {
 		_, v.formerShare = s.identify(v, "cluster", naming{byCondition: true})
-		s.byFormerShare[v.formerShare] = v
 	}
 	switch {
 	case p.Algorithm != "quota":
@@ -31,6 +30,14 @@ func (s *Set) compileFormers(v *variant) {
 		s.addFormer(v, "cluster", false, v.counter.ID())
 		s.addFormer(v, "local", true, s.tableOf(v, naming{}, hashedBySecret))
 	}
+	s.addFormersOf(v)
+}
+
+func (s *Set) addFormersOf(v *variant) {
+	if v.formerShare != 0 {
+		s.byFormerShare[v.formerShare] = v
+	}
+	s.formers = append(s.formers, v.formers...)
 }
 
 func (s *Set) addFormer(v *variant, scope string, local bool, table uint64) {
@@ -46,7 +53,7 @@ func (s *Set) addFormer(v *variant, scope string, local bool, table uint64) {
 		from := escrow.Source{Counter: share, Gateway: gateway, Local: local, Final: true}
 		return g.Counts.Table(table, now).Import(from, escrow.Key(k), until, used, now)
 	}
-	s.formers = append(s.formers, quota.Former{Identity: id, Import: take})
+	v.formers = append(v.formers, quota.Former{Identity: id, Import: take})
 }
 
 // followMove gives a reading of an older version the bucket that its count has now, so that its forecast keeps its history.

@@ -23,11 +23,24 @@ func RenameWarning(name, former string) string {
 
 // Anew returns a warning for each policy of now that does not continue the counts that it had before.
 func Anew(before, now []Outline) (warnings []string) {
-	added := slices.DeleteFunc(slices.Clone(now), func(is Outline) bool {
-		return slices.ContainsFunc(before, func(was Outline) bool { return was.precedes(is) })
-	})
+	existed := map[string]bool{}
 	for _, was := range before {
-		if i := slices.IndexFunc(now, was.precedes); i >= 0 {
+		existed[was.Name] = true
+	}
+	var added []Outline
+	heirs := map[string]int{} // the first policy of now with a present or former name
+	for i, is := range slices.Backward(now) {
+		names := append([]string{is.Name}, is.FormerNames...)
+		for _, name := range names {
+			heirs[name] = i
+		}
+		if !slices.ContainsFunc(names, func(name string) bool { return existed[name] }) {
+			added = append(added, is)
+		}
+	}
+	slices.Reverse(added)
+	for _, was := range before {
+		if i, ok := heirs[was.Name]; ok {
 			if change := was.changeTo(now[i]); change != "" {
 				warnings = append(warnings, fmt.Sprintf("policy %s: counters are reset, because %s changed", now[i].Name, change))
 			}
@@ -52,10 +65,6 @@ func (o Outline) renameWarning(name string) string {
 		return FormerNameWarning(name, o.Name)
 	}
 	return RenameWarning(name, o.Name)
-}
-
-func (o Outline) precedes(next Outline) bool {
-	return o.Name == next.Name || slices.Contains(next.FormerNames, o.Name)
 }
 
 func (o Outline) changeTo(next Outline) string {

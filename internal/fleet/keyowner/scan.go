@@ -18,11 +18,14 @@ const (
 	slicesAhead = 4
 )
 
+// emptyLedgerCost is the work of finding a ledger empty, in keys.
+const emptyLedgerCost = 4
+
 // scan is a walk through the keys of a ledger.
 type scan struct {
 	table   *Table
 	part    int // the next one
-	perPart int // about so many buckets
+	perPart int // about so many buckets, and at least 1
 	visit   func(t *Table, k Key, terms Terms, now mono.Time)
 }
 
@@ -35,7 +38,19 @@ func (t *Table) buckets() int {
 }
 
 func (t *Table) newScan(visit func(*Table, Key, Terms, mono.Time)) scan {
-	return scan{table: t, perPart: t.buckets() / LedgerParts, visit: visit}
+	return scan{table: t, visit: visit}
+}
+
+// begin sizes the ledger's parts, and reports whether it may have buckets. Those that have refilled count too.
+func (s *scan) begin() bool {
+	s.perPart = 1
+	ledger, hasLen := s.table.ledger.(interface{ Len() int })
+	if !hasLen {
+		return true
+	}
+	buckets := ledger.Len()
+	s.perPart = max(1, buckets/LedgerParts)
+	return buckets > 0
 }
 
 func (r *rounds) scanAll(visit func(*Table, Key, Terms, mono.Time)) {
@@ -53,6 +68,11 @@ func (r *rounds) runScans(now mono.Time) bool {
 	}
 	for visited := 0; len(r.scans) > 0 && visited < scanKeys; {
 		s := &r.scans[0]
+		if s.part == 0 && !s.begin() {
+			visited += emptyLedgerCost
+			r.scans = r.scans[1:]
+			continue
+		}
 		visited += s.perPart
 		s.table.ledger.Each(s.part, now, func(k Key, terms Terms) { s.visit(s.table, k, terms, now) })
 		s.part++

@@ -21,24 +21,32 @@ type Equality struct {
 // If the equality fails, Bool returns false without an error, because false && error is false in CEL. There are two exceptions,
 // which give errors: a value longer than [MaxValue], and a [Request] that panics. Callers must treat such a long value as a
 // possible match.
-func (p *Program) Implies() (eq Equality, ok bool) { return p.implied, len(p.implied.Values) > 0 }
+func (p *Program) Implies() (eq Equality, ok bool) {
+	if len(p.implied) == 0 {
+		return Equality{}, false
+	}
+	return p.implied[0], true
+}
+
+// Equalities is like Implies, but returns all of them from left to right. Do not modify the result.
+func (p *Program) Equalities() []Equality { return p.implied }
 
 // Exact reports whether the condition is equivalent to the equality from Implies, with the same exceptions.
 func (p *Program) Exact() bool { return p.exact }
 
-// implied finds what Implies and Exact return. The meter's error is no value that && could pass over, so that a metered
-// condition has an equality only where nothing is evaluated before it.
-func (e *Env) implied(root ast.Expr, metered bool) (eq Equality, exact bool) {
+// implied finds what Equalities and Exact return. The meter's error is no value that && could pass over, so a metered
+// condition has only the equalities that no other term precedes.
+func (e *Env) implied(root ast.Expr, metered bool) (all []Equality, exact bool) {
 	terms := conjuncts(nil, root)
-	for i, term := range terms {
-		if metered && i > 0 {
+	for _, term := range terms {
+		eq, ok := e.equality(term)
+		if ok {
+			all = append(all, eq)
+		} else if metered {
 			break
 		}
-		if eq, ok := e.equality(term); ok {
-			return eq, len(terms) == 1
-		}
 	}
-	return Equality{}, false
+	return all, len(terms) == 1 && len(all) == 1
 }
 
 // conjuncts appends the terms of an && of any depth, from the left; an expression that is none is its own only term.

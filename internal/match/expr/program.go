@@ -32,11 +32,11 @@ type Program struct {
 	src  string
 
 	parts   Parts
-	request bool     // it reads more than dimensions
-	tokens  bool     // it reads request.tokens or request.price
-	price   bool     // it reads request.price
-	metered bool     // its worst case is more than maxCost
-	implied Equality // without values: none
+	request bool // it reads more than dimensions
+	tokens  bool // it reads request.tokens or request.price
+	price   bool // it reads request.price
+	metered bool // its worst case is more than maxCost
+	implied []Equality
 	exact   bool
 }
 

@@ -67,9 +67,13 @@ func (f *outlineFile) save() {
 // resetsSince returns a warning for each active policy that doesn't continue the counts that it had earlier.
 func resetsSince(earlier, active []quota.Outline, conf *config.Config) []string {
 	// A policy that still exists but no longer saves its counts has not been renamed.
-	stoppedSaving := func(was quota.Outline) bool {
-		isSaved := slices.ContainsFunc(active, func(p quota.Outline) bool { return p.Name == was.Name })
-		return !isSaved && slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Name == was.Name && p.Mode != "off" })
+	isUnsaved := map[string]bool{}
+	for i := range conf.Policies {
+		isUnsaved[conf.Policies[i].Name] = conf.Policies[i].Mode != "off"
 	}
+	for _, p := range active {
+		delete(isUnsaved, p.Name)
+	}
+	stoppedSaving := func(was quota.Outline) bool { return isUnsaved[was.Name] }
 	return quota.Anew(slices.DeleteFunc(slices.Clone(earlier), stoppedSaving), active)
 }

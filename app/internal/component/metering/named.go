@@ -38,6 +38,9 @@ func namedValues(conf *config.Config) map[string][]string {
 		}
 	}
 	for _, source := range expressions(conf) {
+		if !slices.ContainsFunc(conf.Usage.By, func(dimension string) bool { return strings.Contains(source, dimension) }) {
+			continue
+		}
 		tokens := celToken.FindAllString(source, -1)
 		for _, dimension := range conf.Usage.By {
 			if !slices.Contains(tokens, dimension) {

@@ -2,6 +2,7 @@ package reloader
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"weir/config"
 	"weir/control"
+	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/overlay"
 	"weir/store"
@@ -34,6 +36,9 @@ func (r *Reloader) Edit(w *api.Write, action, detail string, edit func(*overlay.
 		}
 		anew, err = r.tryPlan(plan)
 		tried = err == nil
+		if errors.Is(err, policy.ErrNoRoom) {
+			return fmt.Errorf("%w: %w", api.ErrConflict, err)
+		}
 		return err
 	}
 	commit, err := r.options.Store.Change(w.Context, r.CommitOf(w, action, detail), func(state *control.State) (map[string]string, error) {

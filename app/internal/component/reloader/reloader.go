@@ -69,6 +69,7 @@ type Reloader struct {
 
 	rejection string // the last logged error of a bundle; guarded by loading
 
+	catchUps  catchUps
 	exposures recentExposures
 	workDir   workDir
 	misplaced atomic.Pointer[config.Faults] // warnings about relative paths
@@ -87,6 +88,7 @@ type Active struct {
 	AutoDigests     func() map[string]string // see resolved.Digests
 
 	AccessWarnings func() config.Faults // those of Conf
+	storedWarnings config.Faults
 	ProtectedFiles ProtectedFiles
 }
 

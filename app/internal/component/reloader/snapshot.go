@@ -133,6 +133,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 	if was := r.Active(); was != nil {
 		files = was.ProtectedFiles
 	}
+	warnings := l.Conf.StoredWarnings()
 	was := r.active.Swap(&Active{
 		Layer:     l,
 		Since:     time.Now(),
@@ -141,14 +142,15 @@ func (r *Reloader) publish(l *overlay.Layer) {
 
 		AutoDigests:    sync.OnceValue(func() map[string]string { return resolved.Digests(l.Conf) }),
 		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
+		storedWarnings: warnings,
 		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),
 	})
 	if was == nil {
-		r.logNews(nil, nil, l)
+		r.logNews(nil, nil, warnings, l)
 		r.noticeLostSecret(l)
 		return
 	}
-	r.logNews(was.Conf.StoredWarnings(), was.Misfits(), l)
+	r.logNews(was.storedWarnings, was.Misfits(), warnings, l)
 	r.reportCommits(was.Layer, l)
 	for _, f := range r.onInstall {
 		f()
@@ -156,7 +158,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 }
 
 // logNews logs the warnings of stored policies and the rejected entries of l, except those that were known.
-func (r *Reloader) logNews(knownWarnings config.Faults, knownMisfits []overlay.Misfit, l *overlay.Layer) {
+func (r *Reloader) logNews(knownWarnings config.Faults, knownMisfits []overlay.Misfit, warnings config.Faults, l *overlay.Layer) {
 	known := map[any]bool{}
 	for _, w := range knownWarnings {
 		known[w] = true
@@ -165,7 +167,7 @@ func (r *Reloader) logNews(knownWarnings config.Faults, knownMisfits []overlay.M
 	for _, m := range knownMisfits {
 		known[version(m)] = true
 	}
-	for _, w := range l.Conf.StoredWarnings() {
+	for _, w := range warnings {
 		if !known[w] {
 			r.logEach(config.Faults{w})
 		}

@@ -30,7 +30,7 @@ var backpressureKind = kindSpec{
 	apply:       applyBackpressure,
 	sectionView: viewBackpressure,
 	nameAt:      backpressureKeyAt,
-	checkPlan:   warnOfSingleEndpoints,
+	checkPlan:   warnOfBackpressure,
 }
 
 func applyBackpressure(l *Layer, conf *config.Config, changed texts) (*config.Config, error) {
@@ -82,6 +82,7 @@ func (d *Draft) SetBackpressure(body []byte) error {
 	if err = cmp.Or(err, json.Unmarshal(text, &keys)); err != nil {
 		return fault("body", err.Error())
 	}
+	d.posted = keys
 	for name, value := range keys {
 		value = withoutDefaults(name, value, func(path string) bool { return auto[path] })
 		if name == "circuit_breaker" {
@@ -145,12 +146,18 @@ func (d *Draft) withStoredStatuses(breaker []byte) []byte {
 	return compact(keys)
 }
 
+func warnOfBackpressure(d *Draft, p *Plan) error {
+	warnOfOmittedKeys(d, p)
+	warnOfSingleEndpoints(d, p)
+	return nil
+}
+
 // warnOfSingleEndpoints says what a posted threshold does in the pools that have one endpoint.
-func warnOfSingleEndpoints(d *Draft, p *Plan) error {
+func warnOfSingleEndpoints(d *Draft, p *Plan) {
 	var posted map[string]json.RawMessage
 	_ = json.Unmarshal(d.texts[Backpressure.key("circuit_breaker")], &posted) // The draft may have none.
 	if posted["failure_threshold"] == nil {
-		return nil
+		return
 	}
 	var names []string
 	conf := p.Next.Conf
@@ -166,5 +173,4 @@ func warnOfSingleEndpoints(d *Draft, p *Plan) error {
 			"its failures span three different paths, and only 502, 503 and 504 responses count; "+
 			`to count every server error on any path, add "statuses": ["500-599"]`, printable.List(names, 5))})
 	}
-	return nil
 }

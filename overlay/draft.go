@@ -26,6 +26,7 @@ type Draft struct {
 	files    map[string]string // what faults call a text, by its label
 	secret   map[string]bool   // keys that must be sealed whatever the file says
 	replaced map[string]string // the file's items that drafted ones replace, for the diff
+	posted   object            // the body of SetBackpressure, or nil
 	faults   config.Faults     // of the files that were left out
 
 	undoing     UndoOptions

@@ -44,6 +44,9 @@ func (d *Draft) Put(kind Kind, name string, text []byte) error {
 	if kind.reservedBy(d.l.Base, name) {
 		return fromFile(kind, name)
 	}
+	if asWritten := kind.spec().asWritten; asWritten != nil {
+		text = asWritten(d.l, name, text)
+	}
 	key := kind.key(name)
 	d.texts[key] = append([]byte{}, text...) // an empty text is a fault, and nil would delete
 	if complete := kind.spec().complete; complete != nil {

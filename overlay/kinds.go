@@ -40,6 +40,8 @@ type kindSpec struct {
 
 	// apply returns conf with the changed texts, which are given by name. It may assign to conf's fields and add to changed.
 	apply func(l *Layer, conf *config.Config, changed texts) (*config.Config, error)
+	// asWritten turns an item that was read and sent back into what its author would write. It returns any other text as it is.
+	asWritten func(l *Layer, name string, text []byte) []byte
 	// complete returns a text that is being put with the keys that the store must keep beside it, or nil if it has them all.
 	complete func(l *Layer, name string, text []byte) []byte
 	// encode turns a valid text into its stored form. Without it, the text is stored as it is.

@@ -25,6 +25,7 @@ var policyKind = kindSpec{
 	prefix:     Policy,
 	section:    "policies",
 	apply:      applyPolicies,
+	asWritten:  policyAsWritten,
 	complete:   completePolicy,
 	encode:     config.Canonical,
 	list:       listPolicies,

@@ -133,6 +133,7 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 
 	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
 	losses = append(losses, r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())...)
+	losses = append(losses, r.Active().OverriddenEdits(previousFile)...)
 	losses = append(losses, file.RenamedCustomers(previousFile.KeyOwners())...)
 	r.logEach(deferred)
 	r.logEach(losses)

@@ -1,0 +1,89 @@
+package overlay
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"weir/config"
+)
+
+// This file accepts a policy as the API has shown it.
+
+// object is a JSON object whose values are canonical, so that equal values have equal bytes.
+type object map[string]json.RawMessage
+
+// readOnlyFields are what the API shows beside a policy's keys.
+var readOnlyFields = []string{"source", "durable", "misfit", "warnings", "excess", "adaptive"}
+
+// objectOf returns nil unless text is an object.
+func objectOf(text []byte) (o object) {
+	canonical, err := config.Canonical(text)
+	if err != nil || json.Unmarshal(canonical, &o) != nil {
+		return nil
+	}
+	return o
+}
+
+func viewAsObject(view any) object {
+	text, _ := json.Marshal(view) // Views always marshal.
+	return objectOf(text)
+}
+
+// policyAsWritten drops the read-only fields of a policy that was read, and the unchanged values that its author has not written.
+// Those were derived or inherited, and must go on following what they come from.
+func policyAsWritten(l *Layer, name string, text []byte) []byte {
+	sent := objectOf(text)
+	if sent["source"] == nil && sent["durable"] == nil {
+		return text
+	}
+	for _, field := range readOnlyFields {
+		delete(sent, field)
+	}
+	if current := policyNamed(l.Conf, name); current != nil {
+		shown, written := viewAsObject(current.View()), objectOf(l.text(Policy.key(name)))
+		dropDerivedOfOverrides(sent, shown, written)
+		sent.dropDerived(shown, written)
+	}
+	return compact(sent)
+}
+
+// dropDerived deletes the values that are as they were shown, unless they were written.
+func (o object) dropDerived(shown, written object) {
+	maps.DeleteFunc(o, func(key string, value json.RawMessage) bool {
+		return string(value) == string(shown[key]) && !isWritten(written[key])
+	})
+}
+
+func isWritten(value json.RawMessage) bool { return value != nil && string(value) != "null" }
+
+func (o object) overrides() (all []object) {
+	if json.Unmarshal(o["overrides"], &all) != nil {
+		return nil // Applying the text reports the error.
+	}
+	return all
+}
+
+// dropDerivedOfOverrides is dropDerived for each override. They are matched by name, by condition, or else by place.
+func dropDerivedOfOverrides(sent, shown, written object) {
+	all, before, asWritten := sent.overrides(), shown.overrides(), written.overrides()
+	if len(all) == 0 || len(before) != len(asWritten) {
+		return
+	}
+	for i, override := range all {
+		withSame := func(key string) int {
+			return slices.IndexFunc(before, func(o object) bool { return isSet(o[key]) && string(o[key]) == string(override[key]) })
+		}
+		at := withSame("name")
+		if at < 0 {
+			at = withSame("when")
+		}
+		if at < 0 && len(all) == len(before) {
+			at = i
+		}
+		if at >= 0 {
+			override.dropDerived(before[at], asWritten[at])
+		}
+	}
+	sent["overrides"], _ = json.Marshal(all) // The values are valid.
+}

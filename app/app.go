@@ -175,6 +175,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		return nil, err
 	}
 	secretFiles := secrets.New(log, a.config, store.CheckSecrets, requests, usage, store)
+	requests.LearnPoliciesBy(a.config.LearnPolicies)
 	drift := new(dashboard.Drift)
 	var live *dashboard.Dashboard // It reads the conditions, and the rules read its keys.
 	rules := alertrules.New(alertrules.Sources{
@@ -243,7 +244,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: live.Board().ApplyReset, Emit: events.Emit}),
 		requests,
 		changes.New(a.config, gw),
-		simulator.New(gw, cluster),
+		simulator.New(gw, cluster, a.config),
 		analysis,
 		live,
 		allSinks,

@@ -73,6 +73,9 @@ func (c items[Item]) List() []Item {
 }
 
 func (c items[Item]) Get(name string) (item Item, etag string, err error) {
+	if c.kind == overlay.Policy {
+		c.config.LearnPolicies(name)
+	}
 	r, err := c.config.Active().Get(c.kind, name)
 	if err != nil {
 		return item, "", err

@@ -47,6 +47,7 @@ type Wallets struct {
 	*thresholdFinder // It provides Thresholds.
 
 	process    component.Process
+	config     *reloader.Reloader
 	customers  Customers
 	store      *control.Store
 	directory  *customer.Directory
@@ -94,6 +95,7 @@ func New(p component.Process, from Sources) *Wallets {
 	rpc.Serve(from.Fleet, lateCostsMethod, k.late.takeOver)
 	return &Wallets{
 		process:         p,
+		config:          from.Config,
 		customers:       from.Customers,
 		store:           store,
 		directory:       directory,

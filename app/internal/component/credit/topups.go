@@ -34,6 +34,7 @@ func (w *Wallets) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp,
 	}
 	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
 	key := stored.TopUpKey(x.Name, id)
+	w.config.LearnPolicies(x.Body.Policy)
 	var postpone bool
 	if q, ok := w.allowances.quotaNamed(x.Body.Policy); ok {
 		if owner := w.directory.Customer(x.Name); owner != nil {

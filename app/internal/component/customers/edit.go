@@ -64,6 +64,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		return view, Invalid("name", err)
 	}
 	c.Audit("customer", name)
+	r.learnPolicies(x.Body.Limits)
 	err = r.Commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, name)
 		if r.directory.InFile(name) {
@@ -101,6 +102,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 			action = "suspend customer"
 		}
 	}
+	r.learnPolicies(x.Body.Limits)
 	before := r.directory.Customer(x.Name)
 	err = r.Commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, x.Name)
@@ -126,6 +128,11 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		view.Warnings = append(view.Warnings, r.credit.Record(c, x.Name, before)...)
 	}
 	return view, err
+}
+
+// learnPolicies catches up with the control store if a limit names a policy that this gateway doesn't know yet.
+func (r *Registry) learnPolicies(limits map[string]*api.LimitChange) {
+	r.from.Config.LearnPolicies(slices.Collect(maps.Keys(limits))...)
 }
 
 // changed returns a customer after a change. It creates one that does not exist.

@@ -126,6 +126,9 @@ func (d *Dashboard) Routes() []api.Route {
 }
 
 func (d *Dashboard) keys(c *api.Call, q api.KeysQuery) ([]*overview.Key, error) {
+	if q.Policy != "" && !gateway.IsAuthLimit(q.Policy) {
+		d.from.Config.LearnPolicies(q.Policy)
+	}
 	named := func(p config.Policy) bool { return p.Name == q.Policy }
 	if q.Policy != "" && !gateway.IsAuthLimit(q.Policy) && !slices.ContainsFunc(d.from.Config.Conf().Policies, named) {
 		return nil, noPolicy(q.Policy)
@@ -148,6 +151,9 @@ func (d *Dashboard) spending(_ *api.Call, q api.SpendingQuery) (api.Spending, er
 }
 
 func (d *Dashboard) resetKey(c *api.Call, p api.ResetRequest) (policy.KeyReset, error) {
+	if p.Policy != "" {
+		d.from.Config.LearnPolicies(p.Policy)
+	}
 	isNamed := func(c config.Policy) bool { return c.AnswersTo(p.Policy) }
 	if p.Policy != "" && !slices.ContainsFunc(d.from.Config.Conf().Policies, isNamed) {
 		return policy.KeyReset{}, noPolicy(p.Policy)

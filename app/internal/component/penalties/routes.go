@@ -31,10 +31,11 @@ func (c *Penalties) Routes() []api.Route {
 
 // policyName returns the current name of a policy that a call names, or "" if the call names none.
 func (c *Penalties) policyName(name string) (string, error) {
-	policies := c.from.Config.Conf().Policies
 	if name == "" {
 		return "", nil
 	}
+	c.from.Config.LearnPolicies(name)
+	policies := c.from.Config.Conf().Policies
 	if i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.AnswersTo(name) }); i >= 0 {
 		return policies[i].Name, nil
 	}

@@ -14,7 +14,10 @@ import (
 const never = -2
 
 // limits implements api.BatchLimits.
-type limits struct{ gateway *gateway.Gateway }
+type limits struct {
+	gateway *gateway.Gateway
+	learn   func(policies ...string) // catches up with the control store if one is unknown
+}
 
 var _ api.BatchLimits = limits{}
 
@@ -25,6 +28,9 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 	}
 	if err := policy.CheckHeaders(r.Headers); err != nil {
 		return config.Fault{Path: "headers", Message: err.Error()}
+	}
+	if len(r.Policies) > 0 {
+		l.learn(r.Policies...)
 	}
 	if err := l.gateway.Snapshot().Policies.CheckNames(r.Policies); err != nil {
 		return config.Fault{Path: "policies", Message: err.Error()}

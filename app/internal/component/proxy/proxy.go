@@ -28,6 +28,7 @@ type Proxy struct {
 	gateway *gateway.Gateway
 	fleet   *fleet.Fleet
 	unready func() string
+	learn   func(policies ...string)
 	log     *slog.Logger
 	checks  *server.Server // answers on listeners with decide: check
 }
@@ -35,7 +36,7 @@ type Proxy struct {
 // New returns the component for gw.
 func New(gw *gateway.Gateway, f *fleet.Fleet, log *slog.Logger) *Proxy {
 	p := &Proxy{gateway: gw, fleet: f, log: log}
-	p.checks = server.New([]api.Route{api.CheckRoute(limits{gw})}, server.Options{})
+	p.checks = server.New([]api.Route{api.CheckRoute(p.limits())}, server.Options{})
 	gw.SetDeciding(gateway.Deciding{Check: p.checks.HTTPServer().Handler, Unready: p.Unready})
 	return p
 }
@@ -47,6 +48,13 @@ func (p *Proxy) Prepare(conf *config.Config) (component.Change, error) {
 
 // RequireReady keeps the gateway unready while why returns a reason. Call it once, while the gateway is being built.
 func (p *Proxy) RequireReady(why func() string) { p.unready = why }
+
+// LearnPoliciesBy has checks call learn before they refuse a policy's name. Call it once, while the gateway is being built.
+func (p *Proxy) LearnPoliciesBy(learn func(policies ...string)) { p.learn = learn }
+
+func (p *Proxy) limits() limits {
+	return limits{gateway: p.gateway, learn: func(policies ...string) { p.learn(policies...) }}
+}
 
 // Unready says why the gateway should get no traffic, or returns "".
 func (p *Proxy) Unready() string { return cmp.Or(p.gateway.Unready(), p.unready()) }
@@ -119,7 +127,7 @@ func (p *Proxy) Routes() []api.Route {
 		api.Show(api.GetRedis, p.redis),
 		api.Handle(api.Explain, p.explain),
 		api.Handle(api.PurgeCache, p.purge),
-		api.CheckRoute(limits{p.gateway}),
+		api.CheckRoute(p.limits()),
 	}
 }
 

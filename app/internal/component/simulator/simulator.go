@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
+	"weir/app/internal/component/reloader"
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
@@ -43,13 +44,14 @@ var trafficMethod = rpc.Method[trafficQuestion, traffic.Excerpt]{
 type Simulator struct {
 	component.Base
 	gateway   *gateway.Gateway
+	config    *reloader.Reloader
 	fleet     *fleet.Fleet
 	replaying chan struct{} // holds one permit
 }
 
 // New returns the component, which also answers the other gateways' calls for its recordings.
-func New(gw *gateway.Gateway, f *fleet.Fleet) *Simulator {
-	s := &Simulator{gateway: gw, fleet: f, replaying: make(chan struct{}, 1)}
+func New(gw *gateway.Gateway, f *fleet.Fleet, active *reloader.Reloader) *Simulator {
+	s := &Simulator{gateway: gw, config: active, fleet: f, replaying: make(chan struct{}, 1)}
 	rpc.Serve(f, trafficMethod, s.serveTraffic)
 	return s
 }
@@ -70,6 +72,7 @@ func (s *Simulator) serveTraffic(_ context.Context, q trafficQuestion) (none tra
 }
 
 func (s *Simulator) simulate(c *api.Call, x api.Simulation) (*simulate.WhatIf, error) {
+	s.config.LearnPolicies(x.Policy)
 	snap := s.gateway.Snapshot()
 	p, ok := snap.Policies.Recorded(x.Policy)
 	if !ok {

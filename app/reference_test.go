@@ -44,6 +44,29 @@ func openAPIDocument(t *testing.T) document {
 	return d
 }
 
+func TestOpenAPIGivesAPolicyACheckableTypeWithoutDefaults(t *testing.T) {
+	schemas := openAPIDocument(t).Components.Schemas
+	checked := 0
+	for name, s := range schemas {
+		if _, isPolicy := s.Properties["on_outage"]; !isPolicy {
+			continue
+		}
+		checked++
+		if len(s.AnyOf) > 0 {
+			t.Errorf("%s is a choice of schemas, which generators turn into an unknown type", name)
+		}
+		for field, property := range s.Properties {
+			isVariable := func(choice schema) bool { return strings.HasSuffix(choice.Ref, "/FileVariable") }
+			if property.Default != nil || slices.ContainsFunc(property.AnyOf, isVariable) {
+				t.Errorf("%s.%s has a default, or accepts any string", name, field)
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("the document has no policy")
+	}
+}
+
 func TestOpenAPIDescribesEverything(t *testing.T) {
 	d := openAPIDocument(t)
 	for at, operations := range d.Paths {

@@ -21,7 +21,8 @@ type Peers func(KeyCall) (replies []KeyReply, unreachable []string)
 // known at only one. Then it has all of them read or reset those.
 type KeyCall struct {
 	Find  string
-	Local bool // also find the buckets of policies with scope: local
+	Match string // like Find, but by one dimension; older releases ignore it
+	Local bool   // also find the buckets of policies with scope: local
 	Read  []KeyRef
 	Reset []KeyRef
 	Lift  []KeyRef // Their penalties end.
@@ -56,6 +57,9 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 	reply, now := KeyReply{Node: s.conf.Node.Name}, mono.Now()
 	if call.Find != "" {
 		reply.Found = slices.DeleteFunc(s.find(call.Find, now), func(ref KeyRef) bool { return ref.Node != "" && !call.Local })
+	}
+	if call.Match != "" {
+		reply.Found = s.match(call.Match, now)
 	}
 	if call.Local {
 		reply.Names = s.presentNames()
@@ -224,11 +228,7 @@ func (s *Set) eachReading(key string, visit func(v *variant, values []string, re
 		for _, values := range splits(key, len(p.dims)) {
 			var name []byte
 			for i := range values {
-				values[i] = s.rules.Dimensions[p.dims[i]].Normalize(values[i])
-				if s.isAddress(p.dims[i]) {
-					network, _ := s.rules.Canonical(p.dims[i], values[i])
-					values[i] = cmp.Or(network, values[i])
-				}
+				values[i] = s.canonical(p.dims[i], values[i])
 				name = appendName(name, i, s.rules, p.dims[i], values[i])
 			}
 			ref, visited := KeyRef{Hash: p.hash(values), Name: string(name)}, map[uint64]bool{}

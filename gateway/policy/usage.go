@@ -22,6 +22,7 @@ type Usage struct {
 	Key      string        `json:"key" doc:"The key, with secret values hashed."`
 	Policies []PolicyUsage `json:"policies" doc:"The key's usage under each policy. The figures cover the whole fleet unless the policy's scope is local."`
 
+	Hint        string   `json:"hint,omitempty" doc:"How to ask for buckets that a search by one dimension can miss."`
 	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and are not included in the results."`
 }
 
@@ -29,6 +30,7 @@ type Usage struct {
 // null until the key has been watched for a second. Unless the scope is local, all figures are the fleet's.
 type PolicyUsage struct {
 	Policy       string      `json:"policy" doc:"The policy's name."`
+	Key          string      `json:"key,omitempty" doc:"The bucket's key, with secret values hashed. Present only if it was found by one dimension. The figures then cover all gateways in nodes, and remaining is the lowest among them."`
 	Level        int         `json:"level" doc:"The policy's depth in its hierarchy. 0 means it has no parent."`
 	Mode         string      `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
 	Algorithm    string      `json:"algorithm" doc:"The policy's algorithm, such as token_bucket or quota."`
@@ -97,44 +99,64 @@ type KeyPart struct {
 	Spent            int64 // units that the bucket lacks
 	Own              bool  // Spent has only this gateway's spending, not the fleet's
 	Reset            time.Duration
+
+	// Older releases send neither of these.
+	HasLeft bool  // whether the bucket is local
+	Left    int64 // its remaining units
 }
 
 // Usage is UsageAmong for this gateway alone.
 func (s *Set) Usage(key string) (*Usage, error) { return s.UsageAmong(nil, key) }
 
 // UsageAmong returns what a key has spent, or ErrUnknown, and watches the key from now on. A key is the name used in a check, the
-// values of a policy's dimensions joined by colons, or a name that any gateway has shown.
+// values of a policy's dimensions joined by colons, or a name that any gateway has shown. DIMENSION:VALUE also finds the
+// buckets with that value.
 func (s *Set) UsageAmong(peers Peers, key string) (*Usage, error) {
-	if !slices.ContainsFunc(s.policies, func(p *policy) bool { return p.Scope != "local" }) {
-		peers = nil
+	lookup := keyLookup{set: s}
+	if slices.ContainsFunc(s.policies, func(p *policy) bool { return p.Scope != "local" }) {
+		lookup.peers = peers
 	}
-	lookup := keyLookup{set: s, peers: peers}
 	name, refs := lookup.find(key, false)
-	if len(refs) == 0 {
+	u := &Usage{Key: name}
+	shared := lookup.readEverywhere(slices.DeleteFunc(slices.Clone(refs), func(ref KeyRef) bool { return ref.Node != "" }))
+	for _, ref := range refs {
+		if ref.Node != "" {
+			u.Policies = append(u.Policies, s.addUp(ref, map[string]KeyPart{s.conf.Node.Name: s.read(ref, mono.Now())}))
+			continue
+		}
+		u.Policies = append(u.Policies, s.addUp(ref, shared[0]))
+		shared = shared[1:]
+	}
+	slices.SortStableFunc(u.Policies, func(a, b PolicyUsage) int { return a.Level - b.Level })
+
+	lookup.peers = peers
+	lookup.addMatches(u, key, refs)
+	switch {
+	case len(u.Policies) == 0 && u.Hint != "":
+		return nil, fmt.Errorf("%w; %s", lookup.unknown(), u.Hint)
+	case len(u.Policies) == 0:
 		return nil, lookup.unknown()
 	}
-	u := &Usage{Key: name}
-	shared := slices.DeleteFunc(slices.Clone(refs), func(ref KeyRef) bool { return ref.Node != "" })
-	var replies []KeyReply
-	if len(shared) > 0 {
-		replies = lookup.askPeers(KeyCall{Read: shared})
-	}
-	next := 0 // in shared
-	for _, ref := range refs {
-		parts := map[string]KeyPart{s.conf.Node.Name: s.read(ref, mono.Now())}
-		if ref.Node == "" {
-			for _, reply := range replies {
-				if next < len(reply.Parts) {
-					parts[reply.Node] = reply.Parts[next]
-				}
-			}
-			next++
-		}
-		u.Policies = append(u.Policies, s.addUp(ref, parts))
-	}
 	u.Unreachable = lookup.unreachable
-	slices.SortStableFunc(u.Policies, func(a, b PolicyUsage) int { return a.Level - b.Level })
 	return u, nil
+}
+
+// readEverywhere returns each bucket's parts, by gateway.
+func (l *keyLookup) readEverywhere(refs []KeyRef) (all []map[string]KeyPart) {
+	if len(refs) == 0 {
+		return nil
+	}
+	replies := l.askPeers(KeyCall{Read: refs})
+	for i, ref := range refs {
+		parts := map[string]KeyPart{l.set.conf.Node.Name: l.set.read(ref, mono.Now())}
+		for _, reply := range replies {
+			if i < len(reply.Parts) {
+				parts[reply.Node] = reply.Parts[i]
+			}
+		}
+		all = append(all, parts)
+	}
+	return all
 }
 
 // unknown returns ErrUnknown, with the gateways that might know better.
@@ -161,6 +183,10 @@ func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
 		d := v.peek(k, 0, now)
 		part.Spent, part.Reset = v.limiter.BurstUnder(v.tier)-d.Left, d.Reset
 		part.Own = v.limiter.Cold(k)
+	} else if ref.Node != "" {
+		d := v.peek(k, 0, now)
+		part.Left, part.Reset = v.shown(d.Left), d.Reset
+		part.HasLeft = true
 	}
 	return part
 }

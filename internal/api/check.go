@@ -27,6 +27,19 @@ type Checks struct {
 	Body     CheckBody `body:"json"`
 }
 
+// validate refuses a dry run, which would spend like any other check.
+func (*Checks) validate(c *Call) error {
+	if c.r.URL.RawQuery == "" {
+		return nil
+	}
+	for _, value := range c.r.URL.Query()["dry_run"] {
+		if isDry, err := strconv.ParseBool(value); isDry || err != nil {
+			return BadRequest(`A check does not support dry_run. To see what would happen, use POST /api/v1/explain, or send "tokens": 0.`)
+		}
+	}
+	return nil
+}
+
 // CheckBody has either one check or a batch. A batch is charged in order, and is always answered with 200.
 type CheckBody struct {
 	*CheckRequest

@@ -2,6 +2,8 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -66,7 +68,37 @@ func (s schemas) configDefinition(name string) (schema object) {
 	if err := json.Unmarshal(text, &schema); err != nil {
 		panic("BUG: the configuration's schema lacks " + name)
 	}
+	fitForClients(schema)
 	return schema
+}
+
+// variableRef is the reference to a ${VARIABLE}, which only a file can have.
+const variableRef = "#/components/schemas/FileVariable"
+
+// fitForClients rewrites a schema that was made for editors, so that code generators give it a useful type.
+func fitForClients(schema object) {
+	// A generated client would send every default, and so undo inheritance and default_scope.
+	if value, hasDefault := schema["default"]; hasDefault {
+		schema["description"] = fmt.Sprintf("%v (default: %v)", schema["description"], value)
+		delete(schema, "default")
+	}
+	// A choice of required keys turns the whole object into an unknown type.
+	if schema["properties"] != nil {
+		delete(schema, "anyOf")
+	}
+	// A variable would let any string pass for an enum or a number.
+	if choices, ok := schema["anyOf"].([]any); ok {
+		schema["anyOf"] = slices.DeleteFunc(choices, func(choice any) bool { return choice.(object)["$ref"] == variableRef })
+	}
+
+	choices, _ := schema["anyOf"].([]any)
+	properties, _ := schema["properties"].(object)
+	parts := slices.Concat(choices, slices.Collect(maps.Values(properties)), []any{schema["items"], schema["additionalProperties"]})
+	for _, part := range parts {
+		if part, isSchema := part.(object); isSchema {
+			fitForClients(part)
+		}
+	}
 }
 
 // itemText returns the schema of a stored item's text. It may omit the name, which the path can give.

@@ -78,7 +78,7 @@ func (q KeysQuery) Fullest() bool { return q.Sort == "used" }
 
 // SpendingQuery names a key, or none.
 type SpendingQuery struct {
-	Key string `query:"key" doc:"The key to return usage for. If omitted, the response is a summary for the gateway."`
+	Key string `query:"key" doc:"The key to return usage for: a check's key, a policy's values joined by colons, or DIMENSION:VALUE. If omitted, the response is a summary for the gateway."`
 }
 
 func (q *SpendingQuery) validate(c *Call) error {

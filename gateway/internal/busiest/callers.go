@@ -192,6 +192,22 @@ func (c *Callers[V]) Named(name string, now mono.Time) (found []Bucket[V]) {
 	return found
 }
 
+// WithValue returns the watched buckets that have a value among those of their names.
+func (c *Callers[V]) WithValue(value string) (found []Bucket[V]) {
+	first, middle, last := value+":", ":"+value+":", ":"+value
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.list {
+		for _, b := range w.buckets {
+			if strings.HasPrefix(b.Name, first) || strings.Contains(b.Name, middle) || strings.HasSuffix(b.Name, last) {
+				found = append(found, *b)
+				found[len(found)-1].samples = nil
+			}
+		}
+	}
+	return found
+}
+
 // watchLocked returns the caller of that name. If the table is full, a new caller evicts another.
 func (c *Callers[V]) watchLocked(name []byte, now mono.Time) *caller[V] {
 	name = cut(name)

@@ -29,6 +29,9 @@ bench-locks: ## time for each request under the locks that a whole gateway or fl
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 
+bench-policies: bench-tools ## changes and checks with up to 10,000 stored policies, beside the last release → docs/bench/policies.md (about 5 min)
+	$(BENCH) policies -before "$(or $(BEFORE),$(firstword $(RELEASES)))" -out docs/bench/policies.md $(BENCHFLAGS)
+
 bench-fleet: bench-tools ## what gateways with shared limits admit → docs/bench/fleet.md (about 8 min)
 	WEIR_BIN="$(CURDIR)/bin/weir" $(BENCH) fleet -out docs/bench/fleet.md $(BENCHFLAGS)
 

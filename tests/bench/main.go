@@ -3,6 +3,7 @@
 //	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
 //	bench cores   requests a second on 1, 2, 4 and more cores, beside nginx
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
+//	bench policies  CPU and memory for changes and checks, with 100 to 10,000 stored policies
 //	bench pgo     a CPU profile of weir under the loads of edge, for profile-guided optimisation
 //	bench fleet   gateways that share limits: what they admit
 //	bench sizing  what a shared limit costs each of 3 to 100 gateways
@@ -72,7 +73,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|cores|reload|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
+var errUsage = errors.New("usage: bench edge|cores|reload|policies|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -131,6 +132,8 @@ func run(ctx context.Context, args []string) error {
 		return runUnary(ctx, opt.targets[0])
 	case "reload":
 		return runReload(ctx, opt)
+	case "policies":
+		return runPolicies(ctx, opt)
 	case "fleet":
 		return runFleet(ctx, opt)
 	case "sizing":

@@ -98,7 +98,8 @@ func warnOfOmittedKeys(d *Draft, p *Plan) {
 		key, _, _ := strings.Cut(rest, ".")
 		posted := objectOf(d.posted[section])
 		isOmitted := posted != nil && posted[key] == nil
-		wasInEffect := resolved.IsWritten(d.l.Base, "backpressure."+path) && before[path] == file[path]
+		isList := strings.HasPrefix(file[path], "[") // A list is never derived, so it is written if it isn't the default.
+		wasInEffect := (isList || resolved.IsWritten(d.l.Base, "backpressure."+path)) && before[path] == file[path]
 		if isOmitted && wasInEffect && next[path] != file[path] {
 			lost = append(lost, path)
 		}

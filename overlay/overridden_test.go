@@ -30,3 +30,12 @@ func TestPostNamesTheKeysOfTheFileThatItOmits(t *testing.T) {
 	equal(t, len(start(t, text).do(post(`{"queue": {"by": "tenant", "max_length": 50}}`)).Warnings), "0")
 	equal(t, len(start(t, text).do(post(`{"circuit_breaker": {}}`)).Warnings), "0")
 }
+
+func TestPostNamesTheListsOfTheFileThatItOmits(t *testing.T) {
+	n := start(t, `dimensions: [{name: tenant, from: "header:x-tenant"}]
+backpressure:
+  queue: {by: tenant, weights: [{value: a, weight: 3}]}
+  load_shedding: {priority_levels: [{level: 3, multiplier: 1}]}`)
+	contains(t, n.do(post(`{"queue": {"by": "tenant"}}`)).Warnings, "no longer apply: queue.weights;")
+	contains(t, n.do(post(`{"load_shedding": {}}`)).Warnings, "no longer apply: load_shedding.priority_levels")
+}

@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 
@@ -13,8 +14,11 @@ import (
 // object is a JSON object whose values are canonical, so that equal values have equal bytes.
 type object map[string]json.RawMessage
 
+// derivedField has the result of [Layer.DerivedBursts].
+const derivedField = "derived_bursts"
+
 // readOnlyFields are what the API shows beside a policy's keys.
-var readOnlyFields = []string{"source", "durable", "misfit", "warnings", "excess", "adaptive"}
+var readOnlyFields = []string{"source", "durable", "misfit", "warnings", "excess", "adaptive", derivedField}
 
 // objectOf returns nil unless text is an object.
 func objectOf(text []byte) (o object) {
@@ -37,15 +41,68 @@ func policyAsWritten(l *Layer, name string, text []byte) []byte {
 	if sent["source"] == nil && sent["durable"] == nil {
 		return text
 	}
+	sent.dropDerivedBursts()
 	for _, field := range readOnlyFields {
 		delete(sent, field)
 	}
-	if current := policyNamed(l.Conf, name); current != nil {
+	// A child that leaves its parent has nothing to inherit from.
+	if current := policyNamed(l.Conf, name); current != nil && (current.Parent == "" || isSet(sent["parent"])) {
 		shown, written := viewAsObject(current.View()), objectOf(l.text(Policy.key(name)))
 		dropDerivedOfOverrides(sent, shown, written)
 		sent.dropDerived(shown, written)
 	}
 	return compact(sent)
+}
+
+// bursts is the bursts of a policy's text or view.
+type bursts struct {
+	Burst     json.RawMessage
+	Overrides []struct {
+		When  string
+		Burst json.RawMessage
+	}
+}
+
+// DerivedBursts returns the bursts that a stored policy shows but doesn't have written, by the override's condition or by "" for
+// its own. With them, a body that is sent twice or under another name still tells which bursts follow the limit.
+func (l *Layer) DerivedBursts(r Resource) map[string]any {
+	var shown, written bursts
+	view, _ := json.Marshal(r.View) // Views always marshal.
+	err := errors.Join(json.Unmarshal(view, &shown), json.Unmarshal(l.text(Policy.key(r.Name)), &written))
+	if err != nil || len(shown.Overrides) != len(written.Overrides) {
+		return nil
+	}
+	derived := map[string]any{}
+	if isWritten(shown.Burst) && !isWritten(written.Burst) {
+		derived[""] = shown.Burst
+	}
+	for i, o := range shown.Overrides {
+		if isWritten(o.Burst) && !isWritten(written.Overrides[i].Burst) {
+			derived[o.When] = o.Burst
+		}
+	}
+	return derived
+}
+
+// dropDerivedBursts deletes the bursts that are as they were derived when the policy was read.
+func (o object) dropDerivedBursts() {
+	derived := objectOf(o[derivedField])
+	drop := func(from object, when string) {
+		if string(from["burst"]) == string(derived[when]) {
+			delete(from, "burst")
+		}
+	}
+	drop(o, "")
+	all := o.overrides()
+	for _, override := range all {
+		var when string
+		if json.Unmarshal(override["when"], &when) == nil {
+			drop(override, when)
+		}
+	}
+	if len(all) > 0 {
+		o["overrides"], _ = json.Marshal(all) // The values are valid.
+	}
 }
 
 // dropDerived deletes the values that are as they were shown, unless they were written.

@@ -6,14 +6,41 @@ import (
 	"testing"
 )
 
-// sendBack puts a policy as the API shows it, with one text replaced.
-func (n *node) sendBack(name, old, changed string) {
+// edited returns a policy as the API shows it, with one text replaced.
+func (n *node) edited(name, old, changed string) string {
 	n.t.Helper()
-	shown := viewAsObject(policyNamed(n.Conf, name).View())
+	r, err := n.Get(Policy, name)
+	equal(n.t, err, "<nil>")
+	shown := viewAsObject(r.View)
 	shown["source"], shown["durable"] = json.RawMessage(`"api"`), json.RawMessage(`true`)
+	shown[derivedField] = compact(viewAsObject(n.DerivedBursts(r)))
 	text := string(compact(shown))
 	contains(n.t, text, old)
-	n.do(put(name, strings.Replace(text, old, changed, 1)))
+	return strings.Replace(text, old, changed, 1)
+}
+
+func (n *node) sendBack(name, old, changed string) {
+	n.t.Helper()
+	n.do(put(name, n.edited(name, old, changed)))
+}
+
+func TestPolicySentBackTwiceStillDerivesItsBurst(t *testing.T) {
+	n := start(t, "")
+	n.do(put("p", `{"limit": 100, "overrides": [{"when": "key == 'a'", "limit": 200}]}`))
+	text := strings.Replace(n.edited("p", `"limit":100`, `"limit":5`), `"limit":200`, `"limit":7`, 1)
+	n.do(put("p", text))
+	n.do(put("p", text))
+	equal(t, string(n.text(Policy.key("p"))), `{"limit":5,"overrides":[{"limit":7,"when":"key == 'a'"}]}`)
+	n.do(put("copy", strings.Replace(text, `"name":"p"`, `"name":"copy"`, 1)))
+	equal(t, policyNamed(n.Conf, "copy").Burst, "5")
+}
+
+func TestChildSentBackWithoutItsParentKeepsItsValues(t *testing.T) {
+	n := start(t, "")
+	n.do(put("parent", `{"limit": 100, "window": "1h"}`))
+	n.do(put("child", `{"parent": "parent", "limit": 10}`))
+	n.sendBack("child", `"parent":"parent"`, `"parent":""`)
+	equal(t, policyNamed(n.Conf, "child").Window, "1h")
 }
 
 func TestPolicySentBackKeepsItsDerivedValuesDerived(t *testing.T) {

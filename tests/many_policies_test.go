@@ -37,7 +37,9 @@ func TestPolicyThatWasReadCanBeSentBack(t *testing.T) {
 	w := startWeir(t, apiConfig, nil)
 	w.expectCall(201, "POST policies", `{"name": "p", "limit": 100, "dimensions": ["user_id"]}`)
 	read := w.expectCall(200, "GET policies/p", "", `"burst": 100`)
-	w.expectCall(200, "PUT policies/p", strings.Replace(read, `"limit": 100`, `"limit": 5`, 1), `"burst": 5`)
+	for range 2 {
+		w.expectCall(200, "PUT policies/p", strings.Replace(read, `"limit": 100`, `"limit": 5`, 1), `"burst": 5`)
+	}
 }
 
 func TestCheckRefusesADryRun(t *testing.T) {

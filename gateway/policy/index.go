@@ -34,7 +34,7 @@ type candidate struct {
 }
 
 // maxCopies bounds the branches that one condition is in below the first level, where its lists of values multiply.
-const maxCopies = 1024
+const maxCopies = 64
 
 // builtins are the dimensions that have a second name in expressions.
 var builtins = map[string]string{"request.method": "method", "request.host": "host", "request.path": "path"}

@@ -26,19 +26,19 @@ func (s *Set) bucketBytes() int64 {
 // ErrNoRoom is wrapped by the error for policies that don't fit in memory even while they are empty.
 var ErrNoRoom = errors.New("more than half of node.limiter_memory")
 
-// spaciousPart is the inverse of the share of maxFixed that limiters with all their shards may take. Further ones get the fewest
-// shards, so that the number of policies that fit doesn't depend on the cores.
-const spaciousPart = 8
+// Limiters with all their shards may take maxFixed/shardedPart. Further ones get the fewest shards, so that the number of policies
+// that fit doesn't depend on the cores.
+const shardedPart = 8
 
 // maxFixed is how much memory the empty limiters may take.
 func (s *Set) maxFixed() int64 { return int64(s.conf.Node.LimiterMemory) / 2 }
 
-// hasRoomForSpacious reports whether the next limiter may have all its shards. The first one always does.
-func (s *Set) hasRoomForSpacious() bool { return s.spacious < s.maxFixed()/spaciousPart }
+// hasRoomForAllShards reports whether the next limiter may have all its shards. The first one always does.
+func (s *Set) hasRoomForAllShards() bool { return s.sharded < s.maxFixed()/shardedPart }
 
 // firstBytes returns the memory limit that a variant's limiter is made with, which sets its shards. Install raises it.
 func (s *Set) firstBytes(v *variant) int64 {
-	if v.isSpacious {
+	if v.hasAllShards {
 		return s.bucketBytes()
 	}
 	return limiter.MinMaxBytes
@@ -48,8 +48,8 @@ func (s *Set) firstBytes(v *variant) int64 {
 func (s *Set) countFixed(v *variant) {
 	bytes := limiter.FixedBytes(s.firstBytes(v))
 	s.fixed += bytes
-	if v.isSpacious {
-		s.spacious += bytes
+	if v.hasAllShards {
+		s.sharded += bytes
 	}
 }
 
@@ -58,8 +58,8 @@ func (s *Set) checkFixedMemory() error {
 		return nil
 	}
 	// More memory also gives more limiters all their shards.
-	needed := 2 * (s.fixed + limiter.FixedBytes(0)) * spaciousPart / (spaciousPart - 1)
-	return fmt.Errorf("%d policies and overrides need at least %d MiB, which is %w: raise that setting to %d MiB, "+
+	needed := 2 * (s.fixed + limiter.FixedBytes(0)) * shardedPart / (shardedPart - 1)
+	return fmt.Errorf("%d policies and overrides need at least %d MiB, which is %w: raise that setting to %dMiB, "+
 		"or remove some policies or overrides", len(s.variants), s.fixed>>20, ErrNoRoom, needed>>20+1)
 }
 

@@ -30,7 +30,7 @@ func TestAdvisedMemoryFitsThePolicies(t *testing.T) {
 	if !errors.Is(err, ErrNoRoom) {
 		t.Fatalf("got %v, want no room", err)
 	}
-	advised := regexp.MustCompile(`raise that setting to (\d+) MiB`).FindStringSubmatch(err.Error())
-	_, err = compile(t, g, manyPolicies(3_000, advised[1]+"MiB"))
+	advised := regexp.MustCompile(`raise that setting to (\d+MiB)`).FindStringSubmatch(err.Error())
+	_, err = compile(t, g, manyPolicies(3_000, advised[1]))
 	mustDo(t, err)
 }

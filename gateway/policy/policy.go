@@ -109,13 +109,13 @@ type variant struct {
 	strictIDs   []uint64       // under which the store may have its keys, the current one first
 	savedAs     []uint64       // the same for its buckets on disk
 
-	limiter     *limiter.Limiter
-	isSpacious  bool           // whether limiter has as many shards as the cores call for
-	counter     *counter       // of limiter; nil if that has buckets
-	strict      *strict.Policy // if set, the store decides, and limiter only during an outage
-	field       string         // its member of RateLimit-Policy
-	text        verdict.Limit
-	penaltyText verdict.Limit // This is text for a key under a penalty.
+	limiter      *limiter.Limiter
+	hasAllShards bool           // whether limiter has as many shards as the cores call for
+	counter      *counter       // of limiter; nil if that has buckets
+	strict       *strict.Policy // if set, the store decides, and limiter only during an outage
+	field        string         // its member of RateLimit-Policy
+	text         verdict.Limit
+	penaltyText  verdict.Limit // This is text for a key under a penalty.
 }
 
 // use is a policy as it applies to one request.

@@ -133,11 +133,11 @@ type Set struct {
 	pools map[*policy][]Pool // behind the routes of each adaptive policy
 
 	adaptive   []*policy
-	everywhere []*policy            // those without routes
-	byRoute    map[string][]*policy // the others
+	everywhere []*policy            // policies without routes
+	byRoute    map[string][]*policy // policies with routes
 	showsUsage map[string]bool      // routes with usage: true, where only the policies that name them apply
-	memory     int64                // of all limiters
-	spacious   int64                // part of fixed for the limiters that have all their shards
+	memory     int64                // budget of all limiters, in bytes
+	sharded    int64                // part of fixed for the limiters that have all their shards
 	lean       *Set                 // result of Lean, or nil
 }
 

@@ -84,11 +84,11 @@ func (s *Set) compileBuckets(v *variant, old *Set) (err error) {
 	}
 	if was := old.variants[v.continues]; was != nil && was.counter == nil {
 		v.limiter = was.limiter
-		v.isSpacious = was.isSpacious
+		v.hasAllShards = was.hasAllShards
 		return nil
 	}
 	g := s.registry
-	v.isSpacious = s.hasRoomForSpacious()
+	v.hasAllShards = s.hasRoomForAllShards()
 	o := limiter.Options{Budget: g.budget, MaxBytes: s.firstBytes(v), Epoch: g.epoch}
 	if v.policy.gossips() {
 		o.Fleet, o.Share = g.fleet, v.share

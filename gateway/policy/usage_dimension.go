@@ -122,6 +122,9 @@ func (l *keyLookup) addMatches(u *Usage, key string, exact []KeyRef) {
 	if len(refs) == 0 {
 		return
 	}
+	if len(refs) == maxMatches {
+		u.Hint = fmt.Sprintf("only the first %d buckets are listed: for any other, ask with its policy's values, joined by colons", maxMatches)
+	}
 	for i, parts := range l.readEverywhere(refs) {
 		ref := refs[i]
 		isListed := slices.ContainsFunc(exact, func(other KeyRef) bool { return s.isSameBucket(ref, other) })

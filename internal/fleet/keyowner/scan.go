@@ -43,14 +43,10 @@ func (t *Table) newScan(visit func(*Table, Key, Terms, mono.Time)) scan {
 
 // begin sizes the ledger's parts, and reports whether it may have buckets. Those that have refilled count too.
 func (s *scan) begin() bool {
-	s.perPart = 1
-	ledger, hasLen := s.table.ledger.(interface{ Len() int })
-	if !hasLen {
-		return true
-	}
-	buckets := ledger.Len()
+	_, hasLen := s.table.ledger.(interface{ Len() int })
+	buckets := s.table.buckets()
 	s.perPart = max(1, buckets/LedgerParts)
-	return buckets > 0
+	return buckets > 0 || !hasLen
 }
 
 func (r *rounds) scanAll(visit func(*Table, Key, Terms, mono.Time)) {

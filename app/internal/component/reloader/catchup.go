@@ -2,25 +2,29 @@ package reloader
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"weir/config"
 	"weir/internal/base/backoff"
 )
 
 // This file lets a call name a policy that was just created at another gateway.
 
 const (
-	catchUpGap     = 100 * time.Millisecond // between two reads of the store, however many calls name unknown policies
+	catchUpGap     = 10 * time.Millisecond  // between two reads of the store, however many calls name unknown policies
 	catchUpTimeout = 500 * time.Millisecond // for one read
 	catchUpPause   = 2 * time.Second        // without reads, after one has failed
+	installTimeout = 2 * time.Second        // for what was read to become active
+	installPoll    = 5 * time.Millisecond
 )
 
 // catchUps lets concurrent calls share one read of the store. Each call gets a read that begins after it has arrived.
 type catchUps struct {
 	mu          sync.Mutex
 	next        *catchUp // the read that has not begun yet; nil if no call waits for one
-	latest      *catchUp // the same, or the read before it
+	latest      *catchUp // the newest read, begun or not
 	pausedUntil time.Time
 }
 
@@ -83,10 +87,7 @@ func (c *catchUps) pause() {
 
 // LearnPolicies catches up with the control store if a name is not that of an active policy. Call it before refusing a name.
 func (r *Reloader) LearnPolicies(names ...string) {
-	if r.Active() == nil || r.Conf().Control.Backend() == "file" {
-		return
-	}
-	if r.options.Gateway.Snapshot().Policies.CheckNames(names) == nil {
+	if r.Active() == nil || r.Conf().Control.Backend() == "file" || r.awaitPolicies(names) {
 		return
 	}
 	if _, err := r.options.Store.Confirmed(); err != nil {
@@ -96,9 +97,34 @@ func (r *Reloader) LearnPolicies(names ...string) {
 		ctx, cancel := context.WithTimeout(r.process.Stopping, catchUpTimeout)
 		defer cancel()
 		_, err := r.options.Store.Sync(ctx)
-		if r.options.Store.State() != r.Active().State {
-			r.ApplyStore()
-		}
 		return err == nil
 	})
+	r.awaitPolicies(names)
+}
+
+// awaitPolicies reports whether all names are those of active policies. If they aren't, it first waits for the changes that
+// this gateway has already read.
+func (r *Reloader) awaitPolicies(names []string) bool {
+	read, deadline := r.options.Store.State(), time.Now().Add(installTimeout)
+	for {
+		active := r.Active()
+		if !slices.ContainsFunc(names, func(name string) bool { return !active.policyNames()[name] }) {
+			return true
+		}
+		if active.State.Revision >= read.Revision || time.Now().After(deadline) || !backoff.Sleep(r.process.Stopping, installPoll) {
+			return false
+		}
+	}
+}
+
+// policyNames returns the present and former names of a configuration's policies.
+func policyNames(conf *config.Config) map[string]bool {
+	names := make(map[string]bool, len(conf.Policies))
+	for i := range conf.Policies {
+		names[conf.Policies[i].Name] = true
+		for _, former := range conf.Policies[i].FormerNames {
+			names[former] = true
+		}
+	}
+	return names
 }

@@ -89,6 +89,7 @@ type Active struct {
 
 	AccessWarnings func() config.Faults // those of Conf
 	storedWarnings config.Faults
+	policyNames    func() map[string]bool
 	ProtectedFiles ProtectedFiles
 }
 

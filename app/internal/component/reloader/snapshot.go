@@ -143,6 +143,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		AutoDigests:    sync.OnceValue(func() map[string]string { return resolved.Digests(l.Conf) }),
 		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
 		storedWarnings: warnings,
+		policyNames:    sync.OnceValue(func() map[string]bool { return policyNames(l.Conf) }),
 		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),
 	})
 	if was == nil {

@@ -72,7 +72,7 @@ func TestLongDemandAndTheManualsQuery(t *testing.T) {
 			for _, w := range f.nodes {
 				urls = append(urls, w.url("/"), w.url("/limited"))
 			}
-			for _, c := range []struct{ permits, servers float64 }{{16, 1}, {90, 3}} {
+			for _, c := range []struct{ permits, servers float64 }{{16, 1}, {84, 4}} {
 				var sending sync.WaitGroup
 				sending.Go(func() {
 					_, err := loadgen.Run(t.Context(), loadgen.Options{URLs: urls, Rate: 2 * c.permits / 0.25, Duration: 16 * time.Second})
@@ -121,7 +121,7 @@ analytics: {interval: 1h}
 	}
 	terminal{t: t, dir: t.TempDir()}.run("weir forecast --admin "+w.addr("admin"), 0, "pool api, with 1000 permits for each server", "Wed 01:00")
 	query, manualsQuery := startPrometheus(t, []*weir{w}), codeBlocks(readPage(t, "../docs/scaling.md"), "promql")
-	eventually(t, 30*time.Second, "the manual's query follows the forecast", func() bool { return query(manualsQuery) == math.Ceil(peak/32) })
+	eventually(t, 30*time.Second, "the manual's query follows the forecast", func() bool { return query(manualsQuery) == math.Ceil(peak/24) })
 }
 
 func TestLongBusyHost(t *testing.T) {

@@ -58,7 +58,7 @@ Forecasts are tested on the five tweet volume series, starting on day four. The 
 	detecting := nanoseconds(func(i int) { d.Add(points[i%len(points)].Time, points[i%len(points)].Value) })
 	learning := nanoseconds(func(i int) { f.Add(int64(i), points[i%len(points)].Value) })
 	t.Logf("the detector takes %d ns a value and %d bytes, and the forecaster %d ns and %d bytes", detecting, unsafe.Sizeof(d), learning, unsafe.Sizeof(f))
-	must(0, os.WriteFile(*report, append(text, scalingReport()...), 0o644))
+	must(0, os.WriteFile(*report, append(text, scalingReport()+closedLoopReport()...), 0o644))
 	if detecting > 1000 {
 		t.Errorf("the detector takes %d ns a value", detecting)
 	}

@@ -19,13 +19,13 @@ const longBody = time.Millisecond
 // demandState turns a pool's counters into its demand. Only Registry.Tick uses the fields that are not atomic.
 type demandState struct {
 	streamed atomic.Int64  // nanoseconds for which bodies have held permits since the last sample
-	quickest atomic.Int64  // nanoseconds of the shortest wait for a head since then, or 0
 	unsent   atomic.Uint64 // requests that found no memory to queue, or no endpoint
 	permits  atomic.Uint64 // the result, as float bits
 
 	meter     demand.Meter
 	peaks     predict.Peaks
 	at        mono.Time                 // time of the last sample
+	unsentSum uint64                    // unsent at the last sample
 	offset    float64                   // last result of Pool.countUnsent
 	endpoints map[uint64]endpointCounts // by the balancer's id
 }
@@ -33,13 +33,11 @@ type demandState struct {
 type endpointCounts struct {
 	leases, failures uint64
 	waits            balancer.Waits
+	inFlight         int64
 }
 
-// note takes the times of a response that has held a permit. It rarely writes. A lost race only misses one quick response.
-func (d *demandState) note(head, body time.Duration) {
-	if quickest := d.quickest.Load(); quickest == 0 || int64(head) < quickest {
-		d.quickest.Store(int64(max(1, head)))
-	}
+// noteBody takes the time for which a response's body has held a permit. It rarely writes.
+func (d *demandState) noteBody(body time.Duration) {
 	if body > longBody {
 		d.streamed.Add(int64(body))
 	}
@@ -52,27 +50,31 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 	if d.at != 0 && s.Took < demand.Every*9/10 { // The ticks are not exact.
 		return
 	}
-	unsent := p.countUnsent()
-	s.Arrivals = unsent - d.offset
-	s.Streamed = time.Duration(d.streamed.Swap(0))
-	s.Quickest = time.Duration(d.quickest.Swap(0))
+	offset := p.countUnsent()
+	s.Arrivals = offset - d.offset
+	unsentSum := d.unsent.Load()
+	s.Unsent = float64(unsentSum - d.unsentSum)
+	s.IsFull = p.gate.Stats().Waiting > 0
+	s.Held = time.Duration(d.streamed.Swap(0))
 	counts := make(map[uint64]endpointCounts, len(d.endpoints))
 	for _, e := range p.balancer.Stats().Endpoints {
-		last, next := d.endpoints[e.ID], endpointCounts{e.Leases, e.Failures + e.Faults, e.Waits}
+		last, next := d.endpoints[e.ID], endpointCounts{e.Leases, e.Failures + e.Faults, e.Waits, e.InFlight}
 		counts[e.ID] = next
 		waits := next.waits - last.waits
 		mean, _ := waits.Mean()
 		s.Arrivals += float64(next.leases - last.leases)
 		s.Responses += float64(waits.Count())
 		s.Failures += float64(next.failures - last.failures)
-		s.Waited += mean * time.Duration(waits.Count())
+		s.Held += mean * time.Duration(waits.Count())
+		s.Growth += float64(next.inFlight - last.inFlight)
 	}
 	if d.at != 0 {
 		d.peaks.Note(history, p.Name, d.meter.Add(s))
 		d.permits.Store(math.Float64bits(d.meter.Permits()))
 	}
 	d.at = now
-	d.offset = unsent
+	d.offset = offset
+	d.unsentSum = unsentSum
 	d.endpoints = counts
 }
 

@@ -39,7 +39,7 @@ func (v *Visit) returnPermit(now mono.Time) {
 	v.seat.LeaveWith(o, head)
 	wasHeld := v.seat != before // A stream has given its permit back before it ends.
 	if wasHeld && o.Sample == shaping.Success && !v.BodyStalled {
-		v.Pool.demand.note(v.HeadAt.Sub(v.Begun), now.Sub(v.HeadAt))
+		v.Pool.demand.noteBody(now.Sub(v.HeadAt))
 	}
 }
 

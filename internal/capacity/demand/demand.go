@@ -1,13 +1,11 @@
 // Package demand works out how many permits a pool's traffic needs, by Little's law: the rate at which requests want a
-// permit, times how long they usually hold one.
+// permit, times how long one holds it.
 //
-// A server that is overloaded or hung responds late, which must not count as demand. But responses also get slower when clients
-// ask for slower paths. So a slow spell becomes the baseline only if the servers keep up with the requests, if some requests
-// still take the baseline time, or after ten minutes.
+// While the servers keep up, that time is the plain mean. In a backlog it includes waiting, which more servers may not end: they
+// may share a database. A slower time therefore only doubles the demand, until added permits have raised the throughput.
 package demand
 
 import (
-	"cmp"
 	"math"
 	"time"
 )
@@ -18,41 +16,59 @@ const (
 
 	recentSamples = 10 // number of samples whose mean is the demand
 
-	batchSize = 100              // number of responses that complete a batch
-	batchTime = 10 * time.Second // age that completes a smaller batch
+	batchTime = 10 * time.Second // span of the responses that are judged together
+	maxFailed = 0.25             // share of failures above which a batch says nothing about the time
 
-	memory       = 10 * time.Minute // span of the responses behind the usual time, at the busiest rate
-	firstMemory  = 15 * time.Second // that span during firstBodies
-	firstBodies  = 2 * time.Minute  // time after the first response in which the first long bodies end
-	busiestFor   = 24 * time.Hour   // time in which the busiest rate fades
-	spellLasts   = 10 * time.Minute // time after which any slow spell is the new baseline
-	healthyLasts = 10 * time.Second // time after which a slow spell of healthy servers is
-	maxFailed    = 0.25             // share of failures above which a batch says nothing about the usual time
+	memory      = 2 * time.Minute // span of the responses behind the usual time
+	leastMemory = 1000            // the least number of those responses
+
+	maxSlowdown = 2               // factor by which a backlog may raise the usual time
+	trialAfter  = 2 * time.Minute // length of a backlog after which a full pool asks for more permits in any case
+	trialGrowth = 1.4             // factor by which it asks for more; with the manual's headroom, that nearly doubles the servers
+	sameTime    = 1.25            // ratio within which two times count as equal
 )
 
 // Sample is what has happened in a pool since the last sample.
 type Sample struct {
 	Took     time.Duration
 	Arrivals float64 // requests that have wanted a permit
+	Unsent   float64 // those among them that found no endpoint
+	Growth   float64 // change in the number of requests in flight
+	IsFull   bool    // whether requests are waiting for a permit; in a sum, whether they always were
 
 	Responses float64       // attempts that have ended
 	Failures  float64       // failed ones among them
-	Waited    time.Duration // total wait for the responses' heads
-	Streamed  time.Duration // total time for which their bodies then held permits
-	Quickest  time.Duration // shortest wait for a head, or 0
+	Held      time.Duration // total time for which they held permits
 }
 
 func (s *Sample) add(more Sample) {
+	s.IsFull = more.IsFull && (s.IsFull || s.Took == 0)
 	s.Took += more.Took
 	s.Arrivals += more.Arrivals
+	s.Unsent += more.Unsent
+	s.Growth += more.Growth
 	s.Responses += more.Responses
 	s.Failures += more.Failures
-	s.Waited += more.Waited
-	s.Streamed += more.Streamed
-	if more.Quickest > 0 {
-		s.Quickest = min(cmp.Or(s.Quickest, more.Quickest), more.Quickest)
-	}
+	s.Held += more.Held
 }
+
+func (s *Sample) arrivalRate() float64 { return max(0, s.Arrivals) / s.Took.Seconds() }
+func (s *Sample) throughput() float64  { return s.Responses / s.Took.Seconds() }
+func (s *Sample) meanTime() float64    { return s.Held.Seconds() / s.Responses }
+
+// slack is by how many the responses may differ from the arrivals by chance.
+func (s *Sample) slack() float64 { return 0.1*s.Responses + math.Sqrt(s.Responses) }
+
+// chance is the factor by which a mean or a rate may differ by chance. It is larger for few responses.
+func (s *Sample) chance() float64 { return 1.25 + 3/math.Sqrt(s.Responses) }
+
+func (s *Sample) hasFailed() bool { return s.Failures > maxFailed*s.Responses }
+
+func (s *Sample) hasBacklog() bool {
+	return s.IsFull || max(s.Arrivals-s.Responses, s.Growth) > s.slack()
+}
+
+func (s *Sample) drainsBacklog() bool { return max(s.Responses-s.Arrivals, -s.Growth) > s.slack() }
 
 // Meter follows one pool. The zero value is ready. It is not safe for concurrent use.
 type Meter struct {
@@ -60,14 +76,19 @@ type Meter struct {
 	next   int    // index in recent
 	batch  Sample // responses that have not been judged
 
-	head, body float64       // usual seconds for each response
-	weight     float64       // number of responses behind those
-	busiest    float64       // responses per second
-	age        time.Duration // time covered by the judged batches
+	usual   float64 // mean seconds for each response without a backlog
+	weight  float64 // number of responses behind that; 0 while it is a guess
+	rate    float64 // responses per second in the last such batch
+	wasSlow bool    // whether that batch was slower than usual
 
-	slowFor    time.Duration // length of the present spell of slow heads
-	healthyFor time.Duration // its latest part in which the servers seemed healthy
-	longFor    time.Duration // length of the present spell of long bodies
+	backlog backlog
+}
+
+// backlog is a time in which the servers don't keep up. It is zero if there is none.
+type backlog struct {
+	lasted time.Duration
+	latest Sample // the last batch
+	early  Sample // the second batch, since the first may have begun before the backlog
 }
 
 // Add takes the next sample, and returns the demand during it.
@@ -77,18 +98,27 @@ func (m *Meter) Add(s Sample) (permits float64) {
 	m.batch.add(s)
 	switch b := m.batch; {
 	case b.Responses == 0:
-	case b.Responses >= batchSize || b.Took >= batchTime || m.weight == 0:
+	case m.isCheapFlood(s):
+		m.replaceUsual(s)
+		m.rate = s.throughput()
+		m.batch = Sample{}
+	case b.Took >= batchTime:
 		m.judge(b)
 		m.batch = Sample{}
+	case m.usual == 0 && !b.hasFailed():
+		m.replaceUsual(b)
 	}
 	return m.permitsFor(s)
 }
 
-// Permits returns the demand of the last ten seconds. It is 0 until the pool has responded.
+// Permits returns the demand of the last ten seconds. It is at least 1 while requests find no working server.
 func (m *Meter) Permits() float64 {
 	var sum Sample
 	for _, s := range m.recent {
 		sum.add(s)
+	}
+	if allFail := sum.Failures > 0 && sum.Failures >= sum.Responses; allFail || sum.Unsent > 0 {
+		return max(1, m.permitsFor(sum))
 	}
 	return m.permitsFor(sum)
 }
@@ -97,62 +127,72 @@ func (m *Meter) permitsFor(s Sample) float64 {
 	if s.Took <= 0 {
 		return 0
 	}
-	return max(0, s.Arrivals) / s.Took.Seconds() * (m.head + m.body)
+	rate, b := s.arrivalRate(), &m.backlog
+	if b.lasted == 0 {
+		return rate * m.usual
+	}
+	most := rate * m.usual * maxSlowdown
+	// Twice the usual demand may be less than the pool has already. Then only a trial can show whether more permits help.
+	if m.isUsualTooShort(b.latest) || (b.lasted >= trialAfter && b.latest.IsFull) {
+		most = max(most, trialGrowth*b.early.throughput()*b.early.meanTime())
+	}
+	return min(rate*b.latest.meanTime(), most)
 }
 
-// judge updates the usual time with a batch, unless that shows a server in trouble.
+// isUsualTooShort reports whether a batch wouldn't fill one permit at the usual time. That may be the time of health checks.
+func (m *Meter) isUsualTooShort(b Sample) bool { return b.arrivalRate()*m.usual < 1 }
+
+// isCheapFlood reports whether a sample has far more requests than before, and quicker ones. At the usual time, they would count
+// as work that doesn't exist.
+func (m *Meter) isCheapFlood(s Sample) bool {
+	isMore := m.rate > 0 && s.throughput() > 2*s.chance()*m.rate
+	return isMore && s.meanTime() < m.usual/s.chance() && !s.hasFailed()
+}
+
+// replaceUsual makes a sample's time the usual one, until the next batch without a backlog.
+func (m *Meter) replaceUsual(s Sample) {
+	m.usual = s.meanTime()
+	m.weight = 0
+}
+
 func (m *Meter) judge(b Sample) {
-	if b.Failures > maxFailed*b.Responses {
+	if b.hasFailed() {
 		return
 	}
-	head, rate := b.Waited.Seconds()/b.Responses, b.Responses/b.Took.Seconds()
-	m.busiest = max(rate, m.busiest*math.Exp(-b.Took.Seconds()/busiestFor.Seconds()))
-	chance := 1.25 + 3/math.Sqrt(b.Responses) // The mean of few responses varies more.
-	m.age += b.Took
-	switch {
-	case m.weight > 0 && head > chance*m.head:
-		if !m.acceptsSlow(b) {
-			return
-		}
-		m.weight = 0
-	case head < m.head/chance && rate >= m.busiest/4: // The pool may have been in trouble. This is more than a night's health checks.
-		m.weight = 0
+	if b.hasBacklog() {
+		m.judgeBacklog(b)
+		return
 	}
-	m.slowFor = 0
-	m.healthyFor = 0
-	body, span := m.judgeBodies(b, chance), memory
-	if m.age < firstBodies {
-		span = firstMemory
+	includesWaiting := b.drainsBacklog() || m.backlog.lasted > 0
+	m.backlog = backlog{}
+	if !includesWaiting || m.weight == 0 {
+		m.learn(b)
 	}
-	m.weight = min(m.weight, m.busiest*span.Seconds()) + b.Responses
-	m.head += (head - m.head) * b.Responses / m.weight
-	m.body += (body - m.body) * b.Responses / m.weight
 }
 
-// acceptsSlow takes a batch of a slow spell, and reports whether the spell is the new baseline.
-func (m *Meter) acceptsSlow(b Sample) bool {
-	keepsUp := math.Abs(b.Arrivals-b.Responses) <= 0.1*b.Responses+math.Sqrt(b.Responses)
-	hasQuickOnes := b.Quickest > 0 && b.Quickest.Seconds() <= 1.25*m.head+0.001
-	m.slowFor += b.Took
-	m.healthyFor += b.Took
-	if b.Failures > 0.01*b.Responses || !(keepsUp || hasQuickOnes) {
-		m.healthyFor = 0
+// learn adds a batch without a backlog to the usual time. The second slow batch in a row replaces that time.
+func (m *Meter) learn(b Sample) {
+	isSlow := b.meanTime() > b.chance()*m.usual
+	if isSlow && (m.wasSlow || m.isUsualTooShort(b)) {
+		m.weight = 0
 	}
-	// The first batch of an overload may have begun before it.
-	return m.slowFor >= spellLasts || (m.healthyFor >= healthyLasts && m.slowFor > b.Took)
+	m.wasSlow = isSlow
+	m.rate = b.throughput()
+	m.weight = min(m.weight, max(leastMemory, m.rate*memory.Seconds())) + b.Responses
+	m.usual += (b.meanTime() - m.usual) * b.Responses / m.weight
 }
 
-// judgeBodies returns the seconds for each body that a batch counts with. One large download makes a batch long. A run of long
-// batches shows a server that queues behind its heads.
-func (m *Meter) judgeBodies(b Sample, chance float64) float64 {
-	body, isSpell := b.Streamed.Seconds()/b.Responses, m.longFor > 0 && m.longFor < spellLasts
-	if m.age < firstBodies || body <= chance*(m.head+m.body) {
-		m.longFor = 0
-		return body
+// judgeBacklog takes a batch's time as the usual one if it proves to be work, and not waiting: more permits have raised the
+// throughput, and not the time.
+func (m *Meter) judgeBacklog(b Sample) {
+	was := &m.backlog
+	if was.lasted == 0 || was.lasted == was.early.Took {
+		was.early = b
 	}
-	m.longFor += b.Took
-	if isSpell {
-		return m.body
+	was.lasted += b.Took
+	was.latest = b
+	slowdown := b.meanTime() / was.early.meanTime()
+	if b.throughput() > b.chance()*was.early.throughput() && 1/sameTime <= slowdown && slowdown <= sameTime {
+		m.replaceUsual(b)
 	}
-	return body
 }

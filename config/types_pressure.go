@@ -31,7 +31,7 @@ type Signals struct {
 
 	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report through ORCA, as vLLM and gRPC servers do. The pool's load_metric selects the metric. The reports are removed from responses to clients"`
 
-	HostCPU    Percent `yaml:"host_cpu" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"CPU usage of the whole machine that counts as full load, including other processes and containers. Linux only"`
+	HostCPU    Percent `yaml:"host_cpu" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"CPU usage of the whole machine that counts as full load, including other processes and containers, but not work under nice. Linux only"`
 	HostMemory Percent `yaml:"host_memory" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"memory usage of the whole machine that counts as full load, without the page cache. Linux only"`
 }
 

@@ -616,7 +616,7 @@ policies:                       # limits; a request is charged to every policy t
 #    network_interface: ""      # the interface that network measures; default: the busiest
 #    endpoints: 85%             # mean utilization that a pool's endpoints report by ORCA; off by default
 #    host_cpu: 90%              # CPU usage of the whole machine, for an application beside weir; off by default
-#    host_memory: 90%           # memory usage of the whole machine, without the page cache; off by default
+#    host_memory: 90%           # memory usage of the whole machine, without the page cache; off by default, and wrong if it stays high without traffic
 #  load_shedding:               # refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed
 #    shedding_rate: 0.1         # how quickly shedding ramps up above the threshold and down below it; higher values react faster but oscillate more. 0 disables shedding
 #    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low; critical is never shed

@@ -31,7 +31,7 @@ import (
 //
 // Each band is shed with probability min(0.99, q·multiplier), with q chosen to yield pass. So at least 1 % of every band reaches
 // the queue. The mix of bands is inferred from the rejections, which spares admitted requests a counter. Rejecting costs CPU too,
-// so CPU alone sheds at most four requests in five.
+// so CPU alone sheds at most four requests in five, of any band.
 //
 // shed_sim_test.go offers 1.1 to 10 times its capacity to a server for 1,000 requests a second. It runs at 98 % or more, with waits
 // of 40 to 60 ms for a limit of 50. Shedding settles in 0.5 to 2.5 s, and ends within 2 s of the overload. At four times capacity,
@@ -51,6 +51,7 @@ type Shedder struct {
 	boost   float64 // by what the steps have grown while the queue stays beyond its limit
 	idle    float64 // ticks in a row in which there was nothing to do
 	mix     [Bands]bandMix
+	byCPU   bool // whether only CPU was over the threshold, when any signal last was
 }
 
 // bandMix is what was shed of a band and at what odds, as moving sums over the last ticks: their ratio is how many came a tick.
@@ -76,6 +77,9 @@ const (
 // cpuDepth is how far CPU alone has requests shed: to where refusing those that are shed, each at refusalCost of a request that passes, costs as much as all
 // that pass. Beyond that shedding saves less than it takes from upstreams that have room.
 var cpuDepth = math.Log(1 + 1/refusalCost)
+
+// maxOddsByCPU is the share that cpuDepth sheds. It bounds each band too, since all requests may be in one.
+const maxOddsByCPU = 1 / (1 + refusalCost)
 
 // maxDepth is that at which all bands are shed by maxOdds.
 var maxDepth = -math.Log1p(-maxOdds)
@@ -133,7 +137,19 @@ func (s *Shedder) Tick(now mono.Time, l *Load) {
 	}
 	gain := min(maxGain, gainOfRate*s.config.Rate)
 	s.depth = max(0, min(maxDepth, s.depth+gain*ticks*s.excessLocked(l, ticks)))
+	s.noteCauseLocked(l)
 	s.publishLocked()
+}
+
+func (s *Shedder) noteCauseLocked(l *Load) {
+	for signal, p := range l.All() {
+		if !p.On || !p.Known || p.Load < s.config.Threshold {
+			continue
+		}
+		if s.byCPU = signal == CPU || signal == HostCPU; !s.byCPU {
+			return
+		}
+	}
 }
 
 // excessLocked is ln x of the worst signal.
@@ -218,10 +234,14 @@ func (s *Shedder) weightsLocked() (w [Bands]float64) {
 // publishLocked sets the odds: it looks for the q at which the share that passes is the one wanted.
 func (s *Shedder) publishLocked() {
 	pass, w := math.Exp(-s.depth), s.weightsLocked()
+	most := maxOdds
+	if s.byCPU {
+		most = maxOddsByCPU
+	}
 	low, high, all := 0.0, 0.0, 0.0
 	for b, m := range s.config.Multipliers {
 		if m > 0 {
-			high, all = max(high, maxOdds/m), all+w[b]
+			high, all = max(high, most/m), all+w[b]
 		}
 	}
 	if pass == 1 {
@@ -230,7 +250,7 @@ func (s *Shedder) publishLocked() {
 	for range 50 {
 		q, passed := (low+high)/2, 0.0
 		for b, m := range s.config.Multipliers {
-			passed += w[b] * (1 - min(maxOdds, q*m))
+			passed += w[b] * (1 - min(most, q*m))
 		}
 		if passed > pass*all {
 			low = q
@@ -239,7 +259,7 @@ func (s *Shedder) publishLocked() {
 		}
 	}
 	for b, m := range s.config.Multipliers {
-		s.odds[b].Store(uint32(min(maxOdds, high*m) * math.MaxUint32))
+		s.odds[b].Store(uint32(min(most, high*m) * math.MaxUint32))
 	}
 	s.share.Store(math.Float64bits(1 - pass))
 }

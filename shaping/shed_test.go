@@ -71,6 +71,24 @@ func TestLoadThatStays(t *testing.T) {
 	f(1.1, maxOdds)
 }
 
+func TestCPUAloneShedsAtMostFourInFiveOfAnyMix(t *testing.T) {
+	for _, bands := range [][]Band{{Low}, {Normal}, {High}, {Low, Normal}} {
+		for other, want := range map[float64]float64{0.5: 0.8, 1.2: maxOdds} {
+			s, l := shedder(t, defaults), level(other)
+			l.HostCPU = Part{Value: 1, Load: 1.1, Raw: 1.1, On: true, Known: true}
+			for i := range mono.Time(1200) {
+				s.Tick(i*tenth, l)
+				s.Shed(bands[int(i)%len(bands)], uint32(i)*2654435769)
+			}
+			for _, b := range bands {
+				if odds := float64(s.odds[b].Load()) / math.MaxUint32; math.Abs(odds-want) > 0.01 {
+					t.Errorf("with the bands %v and memory at %v, band %v is shed by %.2f, want %v", bands, other, b, odds, want)
+				}
+			}
+		}
+	}
+}
+
 // TestLateTicks: a tick that comes late counts for those that did not come, up to three.
 func TestLateTicks(t *testing.T) {
 	f := func(elapsed mono.Time, ticks float64) {

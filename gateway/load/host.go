@@ -67,8 +67,9 @@ func (h *host) readCPU() shaping.Reading {
 }
 
 // parseCPUTimes reads "cpu user nice system idle iowait irq softirq steal". Time that the hypervisor has stolen is not free.
+// Work under nice is, because it yields to the application.
 func parseCPUTimes(line string) (times cpuTimes, ok bool) {
-	const idle, iowait, steal = 4, 5, 8
+	const nice, idle, iowait, steal = 2, 4, 5, 8
 	fields := strings.Fields(line)
 	if len(fields) <= steal || fields[0] != "cpu" {
 		return times, false
@@ -79,7 +80,7 @@ func parseCPUTimes(line string) (times cpuTimes, ok bool) {
 			return times, false
 		}
 		times.all += ticks
-		if i == idle || i == iowait {
+		if i == nice || i == idle || i == iowait {
 			times.idle += ticks
 		}
 	}

@@ -33,3 +33,13 @@ func TestHostReadings(t *testing.T) {
 		t.Errorf("incomplete files give %+v and %+v", h.cpu, h.memory)
 	}
 }
+
+func TestWorkUnderNiceIsFreeCPU(t *testing.T) {
+	root := fstest.MapFS{"proc/stat": {Data: []byte("cpu  100 0 100 700 0 0 0 0 0 0\n")}}
+	h := newHost(root)
+	h.read(0, true)
+	root["proc/stat"].Data = []byte("cpu  106 90 104 700 0 0 0 0 0 0\n")
+	if h.read(mono.Time(TickEvery), true); math.Abs(h.cpu.Value-0.1) > 1e-9 {
+		t.Errorf("CPU %+v beside a backup under nice, want 0.1", h.cpu)
+	}
+}

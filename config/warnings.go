@@ -58,6 +58,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfDeciding(warn)
 	c.warnOfPressure(warn)
 	c.warnOfPreemption(warn)
+	c.warnOfThrottledUploads(warn)
 	c.warnOfPriorities(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))

@@ -195,8 +195,8 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	mayPause := slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool != nil && t.Pool.Pauses() })
 	r.mayRecharge = mayPause || (r.fallback != nil && r.fallback.Pauses())
 	r.pausesFirst = mayPause && r.Cache == nil && !r.fallsBackOnPause
-	freesEarly := c.Hold == "headers" || c.Hold == "request"
-	r.HoldsSeat = !freesEarly && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
+	r.freesEarly = c.Hold == "headers" || c.Hold == "request"
+	r.HoldsSeat = !r.freesEarly && (r.Overrides.HoldsBody() || !r.shaping.LimitsDownload())
 	if r.shaping != nil {
 		reads = append(reads, r.shaping.Reads()...)
 	}

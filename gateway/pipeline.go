@@ -379,9 +379,8 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if visit.Result.Fault != pool.NoFault {
 		return visit.Result.Verdict()
 	}
-	if !route.HoldsSeat || relay.Download.Paced() {
-		visit.BecomeTunnel(visit.HeadAt) // or long responses would fill the endpoints' connections.max
-		visit.LeaveSeat(visit.HeadAt)
+	if route.freesEarly || relay.Download.Paced() && !relay.KeepsServerBusy() {
+		visit.ReleasePermit(visit.HeadAt) // or long responses would fill the endpoints' connections.max
 	}
 
 	if route.Conf.Rewrite.FixLocation {

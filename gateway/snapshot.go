@@ -90,6 +90,7 @@ type Route struct {
 	Overrides  *pool.Overrides // nil: the route has its pools' retries and timeouts
 	Switches   switches.Route  // nil: none
 	nameHash   uint32          // see overload.RouteHash
+	freesEarly bool            // whether hold releases the permit before the body
 	HoldsSeat  bool            // until the response is sent, not only until it begins
 	WantsToken bool            // something depends on a token, so a bad one is refused
 	readsToken bool            // The route itself depends on a token, and not only some of its policies.

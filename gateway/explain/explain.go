@@ -398,12 +398,15 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 
 	// How long the response may go on.
+	isShaped := e.Bandwidth != nil && e.Bandwidth.Download > 0
 	e.Stream = &Stream{"until the response is sent", orNone(c.IdleTimeout(targets[0].Pool.Conf)) + ", set by the pool", orNone(c.Stream.MaxLifetime)}
 	if r.Upgrade {
 		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then the connection counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
 	} else if c.Hold == "request" {
 		e.Stream.Seat = "until the request has an endpoint"
-	} else if !rt.HoldsSeat || (e.Bandwidth != nil && e.Bandwidth.Download > 0) {
+	} else if isShaped && rt.Overrides.HoldsBody() {
+		e.Stream.Seat = "until the response is sent, or the shaping rule delays it"
+	} else if !rt.HoldsSeat || isShaped {
 		e.Stream.Seat = "until the response begins"
 	}
 	if p := targets[0].Pool; r.IsGRPC() && p.Conf.Protocol != "http1" {

@@ -28,7 +28,7 @@ type Overrides struct {
 // NewOverrides returns nil for a route that overrides nothing.
 func NewOverrides(c *config.Route) (*Overrides, error) {
 	o := &Overrides{route: c, behavior: resolved.RouteOf(c)}
-	if c.Retry == nil && !o.boundsHead() && !o.holdsBody() {
+	if c.Retry == nil && !o.boundsHead() && !o.HoldsBody() {
 		return nil, nil
 	}
 	if c.Retry != nil {
@@ -82,8 +82,9 @@ func (o *Overrides) hasAttemptTimeout() bool { return o != nil && o.route.Attemp
 // boundsHead reports whether the file gives the route a timeout for response heads.
 func (o *Overrides) boundsHead() bool { return o != nil && !o.behavior.CallsExtendTimeout }
 
-// holdsBody reports whether the file says that the route's responses keep their permits to the end.
-func (o *Overrides) holdsBody() bool { return o != nil && o.behavior.HoldsStreams }
+// HoldsBody reports whether the file says that the route's responses keep their permits to the end.
+// HoldsBody reports whether the route has hold: body written.
+func (o *Overrides) HoldsBody() bool { return o != nil && o.behavior.HoldsStreams }
 
 // headTimeout returns how long one attempt may wait for its response head. 0 is no limit.
 func (o *Overrides) headTimeout(p *Pool) time.Duration {

@@ -21,7 +21,7 @@ const (
 // NoteStream notes that the response is a stream of events or JSON lines. method is the one that the endpoint got.
 // Call it before BecomeStream.
 func (v *Visit) NoteStream(method string) {
-	if method == http.MethodPost || v.Overrides.holdsBody() {
+	if method == http.MethodPost || v.Overrides.HoldsBody() {
 		v.beginGeneration()
 	}
 }
@@ -30,7 +30,7 @@ func (v *Visit) NoteStream(method string) {
 // trades its permit for a slow reader's slot, if one is free. The stream still counts as its tenant's work.
 func (v *Visit) BecomeStream(now mono.Time) {
 	switch {
-	case v.Overrides.holdsBody():
+	case v.Overrides.HoldsBody():
 		v.beginGeneration()
 	case !v.Pool.behavior.CountsStreams && v.generation == notGenerated:
 		v.tradePermit(now)

@@ -405,6 +405,12 @@ func (v *Visit) BecomeTunnel(now mono.Time) {
 	}
 }
 
+// ReleasePermit is BecomeTunnel for a response that gives its permit back even if no slot is free.
+func (v *Visit) ReleasePermit(now mono.Time) {
+	v.BecomeTunnel(now)
+	v.LeaveSeat(now)
+}
+
 // tradePermit gives back the permit if the request has a slot or gets a slow reader's, and reports whether it does.
 func (v *Visit) tradePermit(now mono.Time) bool {
 	if v.slot == nil && !v.takeSlot(&v.Pool.readers) {

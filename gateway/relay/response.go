@@ -407,27 +407,6 @@ func (r *Relay) sendWhole(body []byte, trailers *http1.Head, now mono.Time) {
 	r.finish(trailers)
 }
 
-// write passes a piece to the client as fast as shaping allows. It reports false if the client is lost.
-func (r *Relay) write(p []byte) bool {
-	r.BytesOut += int64(len(p))
-	if !r.Download.Paced() {
-		return r.sent(r.Client.Write(p))
-	}
-	var err error
-	flush := func() bool {
-		err = r.Client.Flush()
-		return err == nil
-	}
-	for len(p) > 0 && err == nil {
-		if n := r.Download.Next(len(p), flush, r.Gone); n > 0 {
-			err, p = r.Client.Write(p[:n]), p[n:]
-		} else if err == nil {
-			err = errClientLeft
-		}
-	}
-	return r.sent(err)
-}
-
 // finish ends a streamed response. The bill comes first: the client's next request must find the limits as this one leaves them.
 func (r *Relay) finish(trailers *http1.Head) {
 	if r.coder.Encoding() {

@@ -1,0 +1,64 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// smallPool is the most permits that a few throttled uploads can fill.
+const smallPool = 64
+
+// warnOfThrottledUploads finds the rules whose uploads hold a small pool's permits while they are throttled.
+func (c *Config) warnOfThrottledUploads(warn warnFunc) {
+	byName := c.poolIndexes()
+	for i := range c.Shaping {
+		rule := &c.Shaping[i]
+		rate := rule.slowestUpload()
+		if rate == 0 {
+			continue
+		}
+		if p := c.smallPoolBehind(rule, rate, byName); p != nil {
+			warn(fmt.Sprintf("shaping[%d]", i), "a throttled upload holds a permit until it ends, so a few can fill the pool %s "+
+				"and keep other clients out: set `buffer_requests: true` on the pool or the route", p.Name)
+		}
+	}
+}
+
+// slowestUpload returns the lowest rate that the rule sets for uploads, or 0 if it sets none.
+func (s *Shaping) slowestUpload() Size {
+	rates := []Size{s.Upload, s.TotalUpload}
+	for _, o := range s.Overrides {
+		rates = append(rates, *cmp.Or(o.Upload, new(Size)))
+	}
+	if rates = slices.DeleteFunc(rates, func(rate Size) bool { return rate == 0 }); len(rates) == 0 {
+		return 0
+	}
+	return slices.Min(rates)
+}
+
+// smallPoolBehind returns a small pool that gets the rule's uploads unbuffered, if one of them can take over a second.
+func (c *Config) smallPoolBehind(rule *Shaping, rate Size, byName map[string]int) *Pool {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		isCovered := len(rule.Routes) == 0 || slices.Contains(rule.Routes, r.Name)
+		if !isCovered || r.Hold == "request" || !c.allowsBodyOver(r, rate) {
+			continue
+		}
+		for _, index := range r.answeringPools(byName) {
+			p := &c.Pools[index]
+			isSmall := p.Connections.Max*max(1, len(p.Endpoints)) <= smallPool
+			if isSmall && !*cmp.Or(r.BufferRequests, &p.BufferRequests) {
+				return p
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Config) allowsBodyOver(r *Route, size Size) bool {
+	return slices.ContainsFunc(c.Listeners, func(l Listener) bool {
+		limit := *cmp.Or(r.Body, &l.Limits.Body)
+		return limit == 0 || limit > size
+	})
+}

@@ -37,8 +37,11 @@ var policyScales = []policyScale{
 	{1_000, "buckets", bucketKeys},
 	{10_000, "buckets", bucketKeys},
 	{1_000, "quotas", quotaKeys},
-	{10_000, "quotas", quotaKeys},
+	tooManyQuotas,
 }
+
+// tooManyQuotas is left out for the earlier binary, because 0.8.0 fails to store them.
+var tooManyQuotas = policyScale{10_000, "quotas", quotaKeys}
 
 func (s policyScale) policy(n int) string {
 	return fmt.Sprintf(`{"name": "c%d", "when": "request.method == 'GET' && key == 'c%[1]d'", "dimensions": ["key"], %s}`, n, s.keys)
@@ -62,6 +65,9 @@ func runPolicies(ctx context.Context, opt *options) error {
 	b.WriteString("|---|---|--:|--:|--:|--:|--:|--:|--:|\n")
 	for _, scale := range policyScales {
 		for _, binary := range binaries {
+			if scale == tooManyQuotas && binary[1] == opt.before {
+				continue
+			}
 			f, err := measurePolicies(ctx, binary[1], scale)
 			if err != nil {
 				return fmt.Errorf("%s with %d %s: %w", binary[0], scale.count, scale.kind, err)

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"slices"
 )
 
@@ -42,12 +43,12 @@ func (c *Config) smallPoolBehind(rule *Shaping, rate Size, byName map[string]int
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		isCovered := len(rule.Routes) == 0 || slices.Contains(rule.Routes, r.Name)
-		if !isCovered || r.Hold == "request" || !c.allowsBodyOver(r, rate) {
+		if !isCovered || r.Hold == "request" || r.onlyReads() || !c.allowsBodyOver(r, rate) {
 			continue
 		}
 		for _, index := range r.answeringPools(byName) {
 			p := &c.Pools[index]
-			isSmall := p.Connections.Max*max(1, len(p.Endpoints)) <= smallPool
+			isSmall := len(p.Endpoints) > 0 && p.Connections.Max*len(p.Endpoints) <= smallPool
 			if isSmall && !*cmp.Or(r.BufferRequests, &p.BufferRequests) {
 				return p
 			}
@@ -61,4 +62,10 @@ func (c *Config) allowsBodyOver(r *Route, size Size) bool {
 		limit := *cmp.Or(r.Body, &l.Limits.Body)
 		return limit == 0 || limit > size
 	})
+}
+
+// onlyReads reports whether the route matches only methods that have no body.
+func (r *Route) onlyReads() bool {
+	hasBody := func(method string) bool { return method != http.MethodGet && method != http.MethodHead }
+	return len(r.Match.Methods) > 0 && !slices.ContainsFunc(r.Match.Methods, hasBody)
 }

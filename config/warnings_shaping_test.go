@@ -19,6 +19,7 @@ func TestWarningOfThrottledUploads(t *testing.T) {
 		{small + ", buffer_requests: true", "buffer_requests: false", slow, true},
 		{small + ", buffer_requests: true", "", slow, false},
 		{small, "buffer_requests: true", slow, false},
+		{small, "match: {methods: [GET]}", slow, false},
 		{small, "body: 16KiB", slow, false},
 		{small, "", "upload: 50MiB", false},
 		{small, "", "download: 64KiB", false},

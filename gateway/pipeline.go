@@ -379,7 +379,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if visit.Result.Fault != pool.NoFault {
 		return visit.Result.Verdict()
 	}
-	if route.freesEarly || relay.Download.Paced() && !relay.KeepsServerBusy() {
+	if route.freesEarly || (relay.Download.Paced() && !relay.KeepsServerBusy()) {
 		visit.ReleasePermit(visit.HeadAt) // or long responses would fill the endpoints' connections.max
 	}
 

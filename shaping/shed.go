@@ -51,7 +51,7 @@ type Shedder struct {
 	boost   float64 // by what the steps have grown while the queue stays beyond its limit
 	idle    float64 // ticks in a row in which there was nothing to do
 	mix     [Bands]bandMix
-	byCPU   bool // whether only CPU was over the threshold, when any signal last was
+	byCPU   bool // whether CPU is the cause, and no other signal calls for more than maxOddsByCPU
 }
 
 // bandMix is what was shed of a band and at what odds, as moving sums over the last ticks: their ratio is how many came a tick.
@@ -142,13 +142,18 @@ func (s *Shedder) Tick(now mono.Time, l *Load) {
 }
 
 func (s *Shedder) noteCauseLocked(l *Load) {
+	var cpu, other float64
 	for signal, p := range l.All() {
-		if !p.On || !p.Known || p.Load < s.config.Threshold {
-			continue
+		switch {
+		case !p.On || !p.Known:
+		case signal == CPU || signal == HostCPU:
+			cpu = max(cpu, p.Load)
+		default:
+			other = max(other, p.Load)
 		}
-		if s.byCPU = signal == CPU || signal == HostCPU; !s.byCPU {
-			return
-		}
+	}
+	if threshold := s.config.Threshold; max(cpu, other) >= threshold {
+		s.byCPU = cpu >= threshold && other < threshold+(1-threshold)*maxOddsByCPU
 	}
 }
 
@@ -234,14 +239,10 @@ func (s *Shedder) weightsLocked() (w [Bands]float64) {
 // publishLocked sets the odds: it looks for the q at which the share that passes is the one wanted.
 func (s *Shedder) publishLocked() {
 	pass, w := math.Exp(-s.depth), s.weightsLocked()
-	most := maxOdds
-	if s.byCPU {
-		most = maxOddsByCPU
-	}
 	low, high, all := 0.0, 0.0, 0.0
 	for b, m := range s.config.Multipliers {
 		if m > 0 {
-			high, all = max(high, most/m), all+w[b]
+			high, all = max(high, maxOdds/m), all+w[b]
 		}
 	}
 	if pass == 1 {
@@ -250,13 +251,17 @@ func (s *Shedder) publishLocked() {
 	for range 50 {
 		q, passed := (low+high)/2, 0.0
 		for b, m := range s.config.Multipliers {
-			passed += w[b] * (1 - min(most, q*m))
+			passed += w[b] * (1 - min(maxOdds, q*m))
 		}
 		if passed > pass*all {
 			low = q
 		} else {
 			high = q
 		}
+	}
+	most := maxOdds
+	if s.byCPU {
+		most = maxOddsByCPU
 	}
 	for b, m := range s.config.Multipliers {
 		s.odds[b].Store(uint32(min(most, high*m) * math.MaxUint32))

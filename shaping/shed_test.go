@@ -2,6 +2,7 @@ package shaping
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,21 +72,35 @@ func TestLoadThatStays(t *testing.T) {
 	f(1.1, maxOdds)
 }
 
+// oddsUnderCPU returns each band's odds after two minutes of a full CPU. The requests take their bands in turn.
+func oddsUnderCPU(t *testing.T, memory float64, bands ...Band) (odds [Bands]float64) {
+	s, l := shedder(t, defaults), level(memory)
+	l.HostCPU = Part{Value: 1, Load: 1.1, Raw: 1.1, On: true, Known: true}
+	for i := range 120_000 {
+		if i%100 == 0 {
+			s.Tick(mono.Time(i/100)*tenth, l)
+		}
+		s.Shed(bands[i%len(bands)], uint32(i)*2654435769)
+	}
+	for b := range odds {
+		odds[b] = float64(s.odds[b].Load()) / math.MaxUint32
+	}
+	return odds
+}
+
 func TestCPUAloneShedsAtMostFourInFiveOfAnyMix(t *testing.T) {
 	for _, bands := range [][]Band{{Low}, {Normal}, {High}, {Low, Normal}} {
-		for other, want := range map[float64]float64{0.5: 0.8, 1.2: maxOdds} {
-			s, l := shedder(t, defaults), level(other)
-			l.HostCPU = Part{Value: 1, Load: 1.1, Raw: 1.1, On: true, Known: true}
-			for i := range mono.Time(1200) {
-				s.Tick(i*tenth, l)
-				s.Shed(bands[int(i)%len(bands)], uint32(i)*2654435769)
-			}
-			for _, b := range bands {
-				if odds := float64(s.odds[b].Load()) / math.MaxUint32; math.Abs(odds-want) > 0.01 {
-					t.Errorf("with the bands %v and memory at %v, band %v is shed by %.2f, want %v", bands, other, b, odds, want)
-				}
+		for _, memory := range []float64{0.5, 0.82} {
+			if odds := oddsUnderCPU(t, memory, bands...); slices.Max(odds[:]) > 0.801 || odds[bands[0]] < 0.7 {
+				t.Errorf("with the bands %v and memory at %v, the odds are %.2f, want up to 0.8", bands, memory, odds)
 			}
 		}
+	}
+	if odds := oddsUnderCPU(t, 0.5, Low, Low, Low, Low, Low, High); odds[High] > 0.2 {
+		t.Errorf("high priority is shed by %.2f, although most requests have a low one", odds[High])
+	}
+	if odds := oddsUnderCPU(t, 1.2, Low); odds[Low] < 0.98 {
+		t.Errorf("with full memory too, %.2f are shed, want %v", odds[Low], maxOdds)
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 	permitsPerServer = 32 // connections.max
 	demandPerServer  = 24 // the query's divisor
 	minServers       = 2
-	maxServers       = 200
+	maxServers       = 100
 	growthPercent    = 50 // in a minute
 	growthServers    = 2
 )
@@ -87,27 +87,29 @@ func (p *pool) step(now int, tr traffic, servers float64) demand.Sample {
 	arrivals := p.retrying[0] + p.retrying[1] + p.retrying[2] + p.retrying[3]
 	capacity /= 1 - tr.quick
 	served := min(p.waiting+arrivals, capacity)
-	refused := max(0, p.waiting+arrivals-served-queueTimeout*capacity)
+	held := served * (1 - tr.quick) * tr.takes
+	spare := max(0, permits-held) // With these, requests wait for the database inside the servers.
+	refused := max(0, p.waiting+arrivals-served-spare-queueTimeout*capacity)
 	p.waiting += arrivals - served - refused
 	for attempt := tr.retries; attempt > 0; attempt-- {
 		p.retrying[attempt] = p.retrying[attempt-1] * min(1, refused/arrivals)
 	}
-	held := served * (1 - tr.quick) * tr.takes
+	held += min(p.waiting, spare)
 	if tr.clients > 0 {
 		held = min(tr.clients, permits)
+		spare = 0
 		served = held / tr.takes
 		p.waiting = tr.clients - held
 		arrivals = max(served, p.waiting/queueTimeout)
 	}
-	if s.IsFull = p.waiting > 1e-6; s.IsFull { // Requests then wait for the database in the servers.
-		held = permits
-	}
 
+	s.IsFull = p.waiting > spare+1e-6
 	s.Arrivals += arrivals
 	s.Responses = served + ended
 	s.Held = time.Duration((held + ended*reportTakes) * float64(time.Second))
 	s.Growth = held + running - p.inFlight
 	p.inFlight = held + running
+	s.InFlight = p.inFlight
 	return s
 }
 
@@ -154,6 +156,8 @@ var scenarios = []scenario{
 	{"A release that is five times as slow", traffic{rate: 600, takes: 0.5}, traffic{rate: 600, takes: 2.5}},
 	{"A new slow path in a pool of two", traffic{rate: 1000, takes: 0.005}, traffic{rate: 1200, takes: 2, quick: 5.0 / 6}},
 	{"A slow database", traffic{rate: 600, takes: 0.5, quick: 0.05}, traffic{rate: 600, takes: 0.5, quick: 0.05, database: 60}},
+	{"A database that is 5% too slow", traffic{rate: 600, takes: 0.5}, traffic{rate: 600, takes: 0.5, database: 570}},
+	{"A database that is 0.5% too slow", traffic{rate: 600, takes: 0.5}, traffic{rate: 600, takes: 0.5, database: 597}},
 	{"A slow database behind two servers", traffic{rate: 16, takes: 0.5, quick: 0.05}, traffic{rate: 16, takes: 0.5, quick: 0.05, database: 4}},
 	{"The same behind nearly idle servers", traffic{rate: 16, takes: 0.02}, traffic{rate: 16, takes: 0.02, database: 4}},
 }
@@ -211,6 +215,7 @@ func TestManualHasTheSettingsOfTheBenchmark(t *testing.T) {
 		fmt.Sprintf("connections: {max: %d}", permitsPerServer),
 		fmt.Sprintf(") / %d)", demandPerServer),
 		fmt.Sprintf("minReplicaCount: %d", minServers),
+		fmt.Sprintf("maxReplicaCount: %d", maxServers),
 		fmt.Sprintf("{type: Percent, value: %d, periodSeconds: 60}", growthPercent),
 		fmt.Sprintf("{type: Pods, value: %d, periodSeconds: 60}", growthServers),
 	} {

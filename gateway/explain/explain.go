@@ -406,6 +406,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		e.Stream.Seat = "until the request has an endpoint"
 	} else if isShaped && rt.Overrides.HoldsBody() {
 		e.Stream.Seat = "until the response is sent, or the shaping rule delays it"
+	} else if isShaped && c.Hold == "body" && r.Method() == http.MethodPost {
+		e.Stream.Seat = "until the response begins, or for a model's stream until it is sent or the shaping rule delays it"
 	} else if !rt.HoldsSeat || isShaped {
 		e.Stream.Seat = "until the response begins"
 	}

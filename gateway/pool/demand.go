@@ -20,13 +20,15 @@ const longBody = time.Millisecond
 type demandState struct {
 	streamed atomic.Int64  // nanoseconds for which bodies have held permits since the last sample
 	unsent   atomic.Uint64 // requests that found no memory to queue, or no endpoint
+	polls    atomic.Uint64 // long polls, which hold no permit
 	permits  atomic.Uint64 // the result, as float bits
 
 	meter     demand.Meter
 	peaks     predict.Peaks
 	at        mono.Time                 // time of the last sample
+	refused   uint64                    // result of Pool.countRefused at the last sample
 	unsentSum uint64                    // unsent at the last sample
-	offset    float64                   // last result of Pool.countUnsent
+	offset    float64                   // requests minus attempts at the last sample
 	endpoints map[uint64]endpointCounts // by the balancer's id
 }
 
@@ -50,11 +52,13 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 	if d.at != 0 && s.Took < demand.Every*9/10 { // The ticks are not exact.
 		return
 	}
-	offset := p.countUnsent()
-	s.Arrivals = offset - d.offset
+	refused, waiting := p.countRefused(), p.gate.Stats().Waiting
 	unsentSum := d.unsent.Load()
+	// Attempts plus this offset are the requests that have wanted a permit.
+	offset := float64(waiting) + float64(refused+unsentSum) - float64(p.retries.Value()) - float64(d.polls.Load())
+	s.Arrivals = offset - d.offset
 	s.Unsent = float64(unsentSum - d.unsentSum)
-	s.IsFull = p.gate.Stats().Waiting > 0
+	s.IsFull = waiting > 0 || refused > d.refused
 	s.Held = time.Duration(d.streamed.Swap(0))
 	counts := make(map[uint64]endpointCounts, len(d.endpoints))
 	for _, e := range p.balancer.Stats().Endpoints {
@@ -66,6 +70,7 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 		s.Responses += float64(waits.Count())
 		s.Failures += float64(next.failures - last.failures)
 		s.Held += mean * time.Duration(waits.Count())
+		s.InFlight += float64(next.inFlight)
 		s.Growth += float64(next.inFlight - last.inFlight)
 	}
 	if d.at != 0 {
@@ -74,18 +79,18 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 	}
 	d.at = now
 	d.offset = offset
+	d.refused = refused
 	d.unsentSum = unsentSum
 	d.endpoints = counts
 }
 
-// countUnsent returns what must be added to all attempts so far to get all requests that have wanted a permit.
-func (p *Pool) countUnsent() float64 {
-	gate := p.gate.Stats()
-	refused := p.load.ShedCount() + p.demand.unsent.Load()
+// countRefused returns the requests that were shed or refused by the queue so far.
+func (p *Pool) countRefused() uint64 {
+	gate, refused := p.gate.Stats(), p.load.ShedCount()
 	for reason := range shaping.Refusal(shaping.Refusals) {
 		refused += gate.Of(reason)
 	}
-	return float64(gate.Waiting) + float64(refused) - float64(p.retries.Value())
+	return refused
 }
 
 func (p *Pool) demandStats() telemetry.DemandStats {

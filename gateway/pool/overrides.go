@@ -83,7 +83,6 @@ func (o *Overrides) hasAttemptTimeout() bool { return o != nil && o.route.Attemp
 func (o *Overrides) boundsHead() bool { return o != nil && !o.behavior.CallsExtendTimeout }
 
 // HoldsBody reports whether the file says that the route's responses keep their permits to the end.
-// HoldsBody reports whether the route has hold: body written.
 func (o *Overrides) HoldsBody() bool { return o != nil && o.behavior.HoldsStreams }
 
 // headTimeout returns how long one attempt may wait for its response head. 0 is no limit.

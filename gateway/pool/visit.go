@@ -218,6 +218,7 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	switch {
 	case v.LongPoll:
 		v.lease.Untimed()
+		v.Pool.demand.polls.Add(1)
 		v.BecomeTunnel(v.Begun)
 	case v.isExempt: // Cancelling the request would free no permit.
 	case v.Preemptible && !v.Finishes(): // a server that doesn't notice a cancellation would stay as busy as before

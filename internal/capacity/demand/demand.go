@@ -2,7 +2,8 @@
 // permit, times how long one holds it.
 //
 // While the servers keep up, that time is the plain mean. In a backlog it includes waiting, which more servers may not end: they
-// may share a database. A slower time therefore only doubles the demand, until added permits have raised the throughput.
+// may share a database. A slower time therefore only doubles the demand, until it proves to be work: added permits have raised the
+// throughput, or the servers have kept up at a steady time. If doubling adds no permits, a full pool tries some more.
 package demand
 
 import (
@@ -24,8 +25,9 @@ const (
 
 	maxSlowdown = 2               // factor by which a backlog may raise the usual time
 	trialAfter  = 2 * time.Minute // length of a backlog after which a full pool asks for more permits in any case
+	steadyFor   = 2 * time.Minute // time without a backlog in which a slower time must not rise
 	trialGrowth = 1.4             // factor by which it asks for more; with the manual's headroom, that nearly doubles the servers
-	sameTime    = 1.25            // ratio within which two times count as equal
+	same        = 1.1             // ratio within which two times or two numbers of permits count as equal
 )
 
 // Sample is what has happened in a pool since the last sample.
@@ -33,8 +35,9 @@ type Sample struct {
 	Took     time.Duration
 	Arrivals float64 // requests that have wanted a permit
 	Unsent   float64 // those among them that found no endpoint
-	Growth   float64 // change in the number of requests in flight
-	IsFull   bool    // whether requests are waiting for a permit; in a sum, whether they always were
+	InFlight float64 // requests that hold a permit at its end
+	Growth   float64 // change of that number
+	IsFull   bool    // whether requests wait for a permit or are refused; in a sum, whether that was always so
 
 	Responses float64       // attempts that have ended
 	Failures  float64       // failed ones among them
@@ -46,6 +49,7 @@ func (s *Sample) add(more Sample) {
 	s.Took += more.Took
 	s.Arrivals += more.Arrivals
 	s.Unsent += more.Unsent
+	s.InFlight = more.InFlight
 	s.Growth += more.Growth
 	s.Responses += more.Responses
 	s.Failures += more.Failures
@@ -61,6 +65,13 @@ func (s *Sample) slack() float64 { return 0.1*s.Responses + math.Sqrt(s.Response
 
 // chance is the factor by which a mean or a rate may differ by chance. It is larger for few responses.
 func (s *Sample) chance() float64 { return 1.25 + 3/math.Sqrt(s.Responses) }
+
+// noise is the factor by which the mean of the same work may vary.
+func (s *Sample) noise() float64 { return same + 2/math.Sqrt(s.Responses) }
+
+func (s *Sample) hasTime(seconds float64) bool {
+	return s.meanTime() <= s.noise()*seconds && seconds <= s.noise()*s.meanTime()
+}
 
 func (s *Sample) hasFailed() bool { return s.Failures > maxFailed*s.Responses }
 
@@ -86,9 +97,14 @@ type Meter struct {
 
 // backlog is a time in which the servers don't keep up. It is zero if there is none.
 type backlog struct {
-	lasted time.Duration
-	latest Sample // the last batch
-	early  Sample // the second batch, since the first may have begun before the backlog
+	batches int
+	lasted  time.Duration
+	latest  Sample  // the last batch
+	permits float64 // those in use at its start
+	before  Sample  // the last batch with about those permits
+
+	calmFor  time.Duration // time for which the servers have kept up again, at a steady but slower time
+	calmTime float64       // that time, in seconds
 }
 
 // Add takes the next sample, and returns the demand during it.
@@ -134,9 +150,9 @@ func (m *Meter) permitsFor(s Sample) float64 {
 	most := rate * m.usual * maxSlowdown
 	// Twice the usual demand may be less than the pool has already. Then only a trial can show whether more permits help.
 	if m.isUsualTooShort(b.latest) || (b.lasted >= trialAfter && b.latest.IsFull) {
-		most = max(most, trialGrowth*b.early.throughput()*b.early.meanTime())
+		most = max(most, trialGrowth*b.permits)
 	}
-	return min(rate*b.latest.meanTime(), most)
+	return min(rate*max(m.usual, b.latest.meanTime()), most) // In a hang, only quick requests may get a response.
 }
 
 // isUsualTooShort reports whether a batch wouldn't fill one permit at the usual time. That may be the time of health checks.
@@ -156,16 +172,16 @@ func (m *Meter) replaceUsual(s Sample) {
 }
 
 func (m *Meter) judge(b Sample) {
-	if b.hasFailed() {
-		return
-	}
-	if b.hasBacklog() {
+	switch {
+	case b.hasFailed():
+	case b.hasBacklog():
 		m.judgeBacklog(b)
-		return
-	}
-	includesWaiting := b.drainsBacklog() || m.backlog.lasted > 0
-	m.backlog = backlog{}
-	if !includesWaiting || m.weight == 0 {
+	case b.drainsBacklog():
+		m.backlog = backlog{}
+	case m.backlog.lasted > 0 && b.meanTime() > b.chance()*m.usual:
+		m.judgeSlowerCalm(b)
+	default:
+		m.backlog = backlog{}
 		m.learn(b)
 	}
 }
@@ -186,13 +202,33 @@ func (m *Meter) learn(b Sample) {
 // throughput, and not the time.
 func (m *Meter) judgeBacklog(b Sample) {
 	was := &m.backlog
-	if was.lasted == 0 || was.lasted == was.early.Took {
-		was.early = b
-	}
+	was.batches++
 	was.lasted += b.Took
 	was.latest = b
-	slowdown := b.meanTime() / was.early.meanTime()
-	if b.throughput() > b.chance()*was.early.throughput() && 1/sameTime <= slowdown && slowdown <= sameTime {
+	was.calmFor = 0
+	isEarly := was.batches <= 2 // The first batch may have begun before the backlog.
+	if isEarly {
+		was.permits = b.InFlight
+	}
+	if isEarly || b.InFlight < same*was.permits {
+		was.before = b
+	}
+	if b.throughput() > b.chance()*was.before.throughput() && b.hasTime(was.before.meanTime()) {
+		m.replaceUsual(b)
+	}
+}
+
+// judgeSlowerCalm ends a backlog once the servers have kept up at a steady time. A time that still rises shows requests that
+// pile up in new servers.
+func (m *Meter) judgeSlowerCalm(b Sample) {
+	was := &m.backlog
+	was.latest = b
+	if was.calmFor == 0 || b.meanTime() > b.noise()*was.calmTime {
+		was.calmFor = 0
+		was.calmTime = b.meanTime()
+	}
+	if was.calmFor += b.Took; was.calmFor >= steadyFor {
+		m.backlog = backlog{}
 		m.replaceUsual(b)
 	}
 }

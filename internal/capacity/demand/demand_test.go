@@ -72,10 +72,10 @@ func TestSlowerPathCountsInAFullPool(t *testing.T) {
 		m.Add(Sample{Took: Every, Arrivals: 2, Responses: 2, Held: 2 * ms})
 	}
 	for range 30 { // Half of 20 requests for 400 ms are refused.
-		m.Add(Sample{Took: Every, Arrivals: 22, Responses: 11, Held: 4001 * ms, IsFull: true})
+		m.Add(Sample{Took: Every, Arrivals: 22, Responses: 11, InFlight: 4, Held: 4001 * ms, IsFull: true})
 	}
 	expectPermits(t, "with 4 permits", m.Permits(), trialGrowth*4)
-	expectPermits(t, "with 7 permits", m.play(10, Sample{Arrivals: 22, Responses: 19.5, Held: 7001 * ms, IsFull: true}), 8)
+	expectPermits(t, "with 7 permits", m.play(10, Sample{Arrivals: 22, Responses: 19.5, InFlight: 7, Held: 7001 * ms, IsFull: true}), 8)
 }
 
 // play adds a sample for some seconds, and returns the demand.
@@ -104,16 +104,23 @@ func TestMorePermitsThatOnlyWaitLongerAreNoDemand(t *testing.T) {
 	var m Meter
 	m.play(60, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second})
 	for _, permits := range []time.Duration{32, 64, 128} {
-		got := m.play(600, Sample{Arrivals: 100, Responses: 20, Held: permits * time.Second, IsFull: true})
+		got := m.play(600, Sample{Arrivals: 100, Responses: 20, InFlight: float64(permits), Held: permits * time.Second, IsFull: true})
 		expectPermits(t, "a full database", got, min(5*float64(permits), 48))
 	}
 	expectPermits(t, "it has recovered", m.play(20, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second}), 24)
 }
 
+func TestHangBesideAQuickPathKeepsTheDemand(t *testing.T) {
+	var m Meter
+	m.play(60, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second})
+	expectPermits(t, "only quick responses", m.play(30, Sample{Arrivals: 100, Responses: 5, Held: 5 * ms}), 24)
+	expectPermits(t, "timeouts", m.play(600, Sample{Arrivals: 100, Responses: 100, Failures: 95, Held: 3000 * time.Second}), 24)
+}
+
 func TestFullPoolTriesMorePermitsThanItHas(t *testing.T) {
 	var m Meter
 	m.play(60, Sample{Arrivals: 1000, Responses: 1000, Held: 5 * time.Second})
-	full := Sample{Arrivals: 1000, Responses: 200, Held: 64 * time.Second, IsFull: true}
+	full := Sample{Arrivals: 1000, Responses: 200, InFlight: 64, Held: 64 * time.Second, IsFull: true}
 	expectPermits(t, "at first", m.play(60, full), 10)
 	expectPermits(t, "later", m.play(90, full), trialGrowth*64)
 }

@@ -29,7 +29,7 @@ func TestShapedResponseKeepsItsPermitUntilItIsDelayed(t *testing.T) {
 			up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 				open.Add(1)
 				w.Header().Set("Content-Type", "text/event-stream")
-				io.WriteString(w, "data: "+strings.Repeat("x", 64<<10)+"\n\n") //nolint:errcheck // The client checks the response.
+				io.WriteString(w, "data: "+strings.Repeat("x", 64<<10)+"\n\n")
 				w.(http.Flusher).Flush()
 				<-end
 			})

@@ -36,7 +36,7 @@ func TestLongStalledDownloadsStayWithinTheSocketBuffers(t *testing.T) {
 	file := make([]byte, 32<<20)
 	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(file)))
-		w.Write(file) //nolint:errcheck // The clients never finish.
+		w.Write(file)
 	})
 	w := startWeir(t, base+`
 listeners: [{name: web, address: "@web"}]

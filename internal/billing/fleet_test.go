@@ -234,7 +234,7 @@ func (g *gateway) warns(want string) {
 	if err := g.inspect(ctx, g.refresh(ctx), g.Config()); err != nil {
 		g.fleet.Fatal(err)
 	}
-	if got := strings.Join(g.Warnings(), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+	if got := strings.Join(append(g.Warnings(), g.GapWarnings()...), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 		g.fleet.Errorf("the warnings are %q, want %q", got, want)
 	}
 }
@@ -245,8 +245,8 @@ func (g *gateway) alerts(want ...string) {
 	var kinds []string
 	for _, gap := range g.Gaps() {
 		kinds = append(kinds, gap.Kind)
-		if gap.Fix == "" || !slices.Contains(g.Warnings(), Describe(gap)) {
-			g.fleet.Errorf("the gap is %+v, and the warnings are %q", gap, g.Warnings())
+		if gap.Fix == "" || !slices.Contains(g.GapWarnings(), Describe(gap)) {
+			g.fleet.Errorf("the gap is %+v, and the warnings are %q", gap, g.GapWarnings())
 		}
 	}
 	if !slices.Equal(kinds, want) {

@@ -141,7 +141,7 @@ func TestRunThatCannotWriteItsDirectory(t *testing.T) {
 		f.must(os.WriteFile(obstacle, nil, 0o600))
 		g := f.start("a", dir)
 		g.serve("acme", 10)
-		if warnings := g.keeper.Warnings(time.UTC); len(warnings) != 1 || g.keeper.End(f.Context()) == nil {
+		if warnings := append(g.keeper.Warnings(), g.keeper.GapWarnings(time.UTC)...); len(warnings) != 1 || g.keeper.End(f.Context()) == nil {
 			f.Errorf("warnings: %q", warnings)
 		}
 		g.end()
@@ -204,7 +204,7 @@ func TestKilledGatewayTouchesItsOwnTime(t *testing.T) {
 		if gaps := a.keeper.Recent(time.UTC); len(gaps) != 1 || !strings.Contains(gaps[0].String(), "at least 50 requests") {
 			f.Errorf("gaps: %v", gaps)
 		}
-		if warnings := a.keeper.Warnings(time.UTC); len(warnings) != 0 {
+		if warnings := append(a.keeper.Warnings(), a.keeper.GapWarnings(time.UTC)...); len(warnings) != 0 {
 			f.Errorf("warnings: %q", warnings)
 		}
 		a.accept(a.expect("last", "0 b:unreached:50"), "gone")

@@ -23,6 +23,9 @@ const (
 	memory      = 2 * time.Minute // span of the responses behind the usual time
 	leastMemory = 1000            // the least number of those responses
 
+	slowBatches  = 2 // in a row, which replace the usual time
+	quickBatches = 4 // more than slow ones, because occasional slow requests leave quick batches between them
+
 	maxSlowdown = 2               // factor by which a backlog may raise the usual time
 	trialAfter  = 2 * time.Minute // length of a backlog after which a full pool asks for more permits in any case
 	steadyFor   = 2 * time.Minute // time without a backlog in which a slower time must not rise
@@ -87,10 +90,11 @@ type Meter struct {
 	next   int    // index in recent
 	batch  Sample // responses that have not been judged
 
-	usual   float64 // mean seconds for each response without a backlog
-	weight  float64 // number of responses behind that; 0 while it is a guess
-	rate    float64 // responses per second in the last such batch
-	wasSlow bool    // whether that batch was slower than usual
+	usual  float64 // mean seconds for each response without a backlog
+	weight float64 // number of responses behind that; 0 while it is a guess
+	rate   float64 // responses per second in the last such batch
+
+	slowRun, quickRun int // number of such batches in a row that were slower or quicker than usual
 
 	backlog backlog
 }
@@ -139,6 +143,8 @@ func (m *Meter) Permits() float64 {
 	return m.permitsFor(sum)
 }
 
+func (m *Meter) last() *Sample { return &m.recent[(m.next+recentSamples-1)%recentSamples] }
+
 func (m *Meter) permitsFor(s Sample) float64 {
 	if s.Took <= 0 {
 		return 0
@@ -178,7 +184,7 @@ func (m *Meter) judge(b Sample) {
 		m.judgeBacklog(b)
 	case b.drainsBacklog():
 		m.backlog = backlog{}
-	case m.backlog.lasted > 0 && b.meanTime() > b.chance()*m.usual:
+	case m.backlog.batches > 1 && b.meanTime() > b.chance()*m.usual:
 		m.judgeSlowerCalm(b)
 	default:
 		m.backlog = backlog{}
@@ -186,13 +192,19 @@ func (m *Meter) judge(b Sample) {
 	}
 }
 
-// learn adds a batch without a backlog to the usual time. The second slow batch in a row replaces that time.
+// learn adds a batch without a backlog to the usual time. A run of slow or of quick batches replaces that time.
 func (m *Meter) learn(b Sample) {
-	isSlow := b.meanTime() > b.chance()*m.usual
-	if isSlow && (m.wasSlow || m.isUsualTooShort(b)) {
+	m.slowRun++
+	if b.meanTime() <= b.chance()*m.usual {
+		m.slowRun = 0
+	}
+	m.quickRun++
+	if b.meanTime() >= m.usual/b.chance() {
+		m.quickRun = 0
+	}
+	if m.slowRun >= slowBatches || m.quickRun >= quickBatches || (m.slowRun > 0 && m.isUsualTooShort(b)) {
 		m.weight = 0
 	}
-	m.wasSlow = isSlow
 	m.rate = b.throughput()
 	m.weight = min(m.weight, max(leastMemory, m.rate*memory.Seconds())) + b.Responses
 	m.usual += (b.meanTime() - m.usual) * b.Responses / m.weight
@@ -207,13 +219,15 @@ func (m *Meter) judgeBacklog(b Sample) {
 	was.latest = b
 	was.calmFor = 0
 	isEarly := was.batches <= 2 // The first batch may have begun before the backlog.
-	if isEarly {
+	if isFullNow := m.last().IsFull; was.permits == 0 && (isFullNow || was.batches == 2) {
 		was.permits = b.InFlight
 	}
 	if isEarly || b.InFlight < same*was.permits {
 		was.before = b
 	}
-	if b.throughput() > b.chance()*was.before.throughput() && b.hasTime(was.before.meanTime()) {
+	permitsHaveHelped := b.throughput() > b.chance()*was.before.throughput() && b.hasTime(was.before.meanTime())
+	isFirstTime := m.rate == 0 && m.isUsualTooShort(b) // The guess was made before the first long responses ended.
+	if permitsHaveHelped || isFirstTime {
 		m.replaceUsual(b)
 	}
 }

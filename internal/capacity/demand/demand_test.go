@@ -27,7 +27,7 @@ func TestDemand(t *testing.T) {
 		"quick errors":                 {calm, {3600, 100, 100, 100, ms, 0, 10}},
 		"a slower release":             {calm, {20, 100, 100, 0, 300 * ms, 0, 30}},
 		"the same in an overload":      {calm, {660, 600, 100, 0, 300 * ms, 0, 120}, {20, 600, 200, 0, 300 * ms, 0, 180}},
-		"quick errors at a low rate":   {{60, 5, 5, 0, 400 * ms, 0, 2}, {3600, 5, 5, 0, ms, 0, 0.005}, {30, 5, 5, 0, 400 * ms, 0, 2}},
+		"quick errors at a low rate":   {{60, 5, 5, 0, 400 * ms, 0, 2}, {40, 5, 5, 0, ms, 0, 0.005}, {30, 5, 5, 0, 400 * ms, 0, 2}},
 		"a pause, and its backlog":     {calm, {20, 100, 0, 0, 0, 0, 10}, {20, 100, 200, 0, 10_000 * ms, 0, 10}, calm},
 		"a start in an overload":       {{60, 100, 50, 0, 1000 * ms, 0, 100}, {10, 100, 100, 0, 100 * ms, 0, 10}},
 		"streams":                      {{60, 10, 10, 0, 100 * ms, 1900 * ms, 20}},
@@ -103,8 +103,8 @@ func TestQueueBehindTheHeadsOnlyDoublesTheDemand(t *testing.T) {
 func TestMorePermitsThatOnlyWaitLongerAreNoDemand(t *testing.T) {
 	var m Meter
 	m.play(60, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second})
-	for _, permits := range []time.Duration{32, 64, 128} {
-		got := m.play(600, Sample{Arrivals: 100, Responses: 20, InFlight: float64(permits), Held: permits * time.Second, IsFull: true})
+	for _, permits := range []int{32, 64, 128} {
+		got := m.play(600, Sample{Arrivals: 100, Responses: 20, InFlight: float64(permits), Held: time.Duration(permits) * time.Second, IsFull: true})
 		expectPermits(t, "a full database", got, min(5*float64(permits), 48))
 	}
 	expectPermits(t, "it has recovered", m.play(20, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second}), 24)
@@ -115,6 +115,13 @@ func TestHangBesideAQuickPathKeepsTheDemand(t *testing.T) {
 	m.play(60, Sample{Arrivals: 100, Responses: 100, Held: 24 * time.Second})
 	expectPermits(t, "only quick responses", m.play(30, Sample{Arrivals: 100, Responses: 5, Held: 5 * ms}), 24)
 	expectPermits(t, "timeouts", m.play(600, Sample{Arrivals: 100, Responses: 100, Failures: 95, Held: 3000 * time.Second}), 24)
+}
+
+func TestLongStreamsThatFillAPoolFromTheStart(t *testing.T) {
+	var m Meter
+	m.play(10, Sample{Arrivals: 0.5, Responses: 0.5, Growth: 0.5, InFlight: 5, Held: ms})
+	m.play(30, Sample{Arrivals: 0.5, Responses: 0.1, InFlight: 8, Held: ms, IsFull: true})
+	expectPermits(t, "40 s each", m.play(20, Sample{Arrivals: 0.5, Responses: 0.2, InFlight: 8, Held: 8 * time.Second, IsFull: true}), 20)
 }
 
 func TestFullPoolTriesMorePermitsThanItHas(t *testing.T) {

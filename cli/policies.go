@@ -138,7 +138,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if err := d.Decode(&value); err != nil {
 			return nil, err
 		}
-		if key == "source" || key == "durable" || key == "excess" || key == "adaptive" || key == "misfit" || key == "warnings" {
+		if slices.Contains([]string{"source", "durable", "excess", "adaptive", "misfit", "warnings", "derived_bursts"}, fmt.Sprint(key)) {
 			continue
 		}
 		if b.Len() > 1 {

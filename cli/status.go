@@ -6,11 +6,13 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"weir/gateway/pool"
 	"weir/internal/api"
+	"weir/internal/observe/finding"
 	"weir/internal/remote/outbound"
 	"weir/overview"
 )
@@ -83,10 +85,14 @@ var failLevels = map[string]int{"notice": overview.Notable, "problem": overview.
 // extraWarnings returns the warnings that the gateway's problems may lack. An older gateway's problems have no kinds, and a
 // current one takes a moment to turn a warning into a problem.
 func (r *statusReport) extraWarnings() []string {
-	if len(r.Problems) > 0 && r.Problems[0].Kind != "" {
-		return nil
+	if len(r.Problems) == 0 || r.Problems[0].Kind == "" {
+		return r.Warnings
 	}
-	return r.Warnings
+	isOutage := func(p overview.Problem) bool { return p.Kind == finding.RedisDown.Name }
+	if r.Redis != nil && !r.Redis.Up && !slices.ContainsFunc(r.Problems, isOutage) {
+		return []string{redisDown + r.Redis.Error}
+	}
+	return nil
 }
 
 // heedWarnings keeps the headline from saying that all is well under a warning.

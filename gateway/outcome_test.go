@@ -23,7 +23,7 @@ func refusedFor(reason verdict.Reason) *exchange {
 	x.relay.Reason = reason
 	x.abandoned = reason == verdict.ClientGone
 	if reason == verdict.Blocked {
-		x.detail = blocked.Detail
+		x.relay.Cause = blocked.Cause
 	}
 	return x
 }

@@ -11,14 +11,15 @@ import (
 
 func TestNoteShortage(t *testing.T) {
 	for name, tt := range map[string]struct {
-		denied                int
-		detail, failure, want string
+		denied int
+		cause  verdict.Cause
+		want   string
 	}{
-		"refused":       {denied: 2000, detail: verdict.NoMemory.Detail, want: "more memory"},
-		"cut":           {denied: 2000, failure: verdict.NoMemory.EndedBy(), want: "Pool hung holds the most"},
-		"parsed body":   {denied: 200, detail: recode.NoRoom.Detail, want: "node.json_memory"},
+		"refused":       {denied: 2000, cause: verdict.NoMemory.Cause, want: "more memory"},
+		"named pool":    {denied: 2000, cause: verdict.NoMemory.Cause, want: "Pool hung holds the most"},
+		"parsed body":   {denied: 200, cause: recode.NoRoom.Cause, want: "node.json_memory"},
 		"served anyway": {denied: 2000},
-		"full queue":    {detail: "the pool is at capacity and its queue is full"},
+		"full queue":    {},
 	} {
 		var g Gateway
 		var x exchange
@@ -27,9 +28,8 @@ func TestNoteShortage(t *testing.T) {
 		x.claim.Open(hung, budget.Forced)
 		x.claim.Hold(10, budget.Normal)
 		x.claim.Hold(tt.denied, budget.Normal|budget.Document)
-		x.detail = tt.detail
 		x.relay.Reason = verdict.QueueFull
-		x.relay.Failure = tt.failure
+		x.relay.Cause = tt.cause
 		g.noteShortage(&x, 1)
 		got := ""
 		for _, s := range g.shortages.Current(1) {

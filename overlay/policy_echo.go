@@ -39,7 +39,11 @@ func viewAsObject(view any) object {
 func policyAsWritten(l *Layer, name string, text []byte) []byte {
 	sent := objectOf(text)
 	if sent["source"] == nil && sent["durable"] == nil {
-		return text
+		if sent[derivedField] == nil {
+			return text
+		}
+		delete(sent, derivedField) // An older client has removed the read-only fields that it knows.
+		return compact(sent)
 	}
 	sent.dropDerivedBursts()
 	for _, field := range readOnlyFields {

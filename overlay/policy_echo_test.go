@@ -67,3 +67,9 @@ func TestPolicySentBackStillInherits(t *testing.T) {
 	n.do(put("parent", `{"limit": 100, "window": "2h"}`))
 	equal(t, policyNamed(n.Conf, "child").Window, "2h")
 }
+
+func TestOlderClientMayLeaveTheDerivedBurstsIn(t *testing.T) {
+	n := start(t, "")
+	n.do(put("p", `{"limit": 5, "burst": 100, "derived_bursts": {"": 100}}`))
+	equal(t, policyNamed(n.Conf, "p").Burst, "100")
+}

@@ -31,7 +31,7 @@ import (
 //
 // Each band is shed with probability min(0.99, q·multiplier), with q chosen to yield pass. So at least 1 % of every band reaches
 // the queue. The mix of bands is inferred from the rejections, which spares admitted requests a counter. Rejecting costs CPU too,
-// so CPU alone sheds at most four requests in five, of any band.
+// so CPU alone sheds at most four requests in five, whatever their bands.
 //
 // shed_sim_test.go offers 1.1 to 10 times its capacity to a server for 1,000 requests a second. It runs at 98 % or more, with waits
 // of 40 to 60 ms for a limit of 50. Shedding settles in 0.5 to 2.5 s, and ends within 2 s of the overload. At four times capacity,
@@ -78,7 +78,7 @@ const (
 // that pass. Beyond that shedding saves less than it takes from upstreams that have room.
 var cpuDepth = math.Log(1 + 1/refusalCost)
 
-// maxOddsByCPU is the share that cpuDepth sheds. It bounds each band too, since all requests may be in one.
+// maxOddsByCPU is the share that cpuDepth sheds.
 const maxOddsByCPU = 1 / (1 + refusalCost)
 
 // maxDepth is that at which all bands are shed by maxOdds.
@@ -259,14 +259,28 @@ func (s *Shedder) publishLocked() {
 			high = q
 		}
 	}
-	most := maxOdds
-	if s.byCPU {
-		most = maxOddsByCPU
-	}
+	scale := s.scaleForCPULocked(high)
 	for b, m := range s.config.Multipliers {
-		s.odds[b].Store(uint32(min(most, high*m) * math.MaxUint32))
+		s.odds[b].Store(uint32(scale * min(maxOdds, high*m) * math.MaxUint32))
 	}
 	s.share.Store(math.Float64bits(1 - pass))
+}
+
+// scaleForCPULocked returns the factor that keeps the odds for q within maxOddsByCPU. It goes by the bands that really have
+// requests, while q assumes some in every band.
+func (s *Shedder) scaleForCPULocked(q float64) float64 {
+	var all, shed float64
+	for b, m := range s.mix {
+		if m.odds > 0 {
+			requests := m.shed / m.odds
+			all += requests
+			shed += requests * min(maxOdds, q*s.config.Multipliers[b])
+		}
+	}
+	if !s.byCPU || shed <= maxOddsByCPU*all {
+		return 1
+	}
+	return maxOddsByCPU * all / shed
 }
 
 // Share returns the fraction of sheddable requests being shed, from 0 to 1.

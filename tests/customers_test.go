@@ -134,7 +134,7 @@ func TestCustomerFromSignUpToDeletion(t *testing.T) {
 	w.rewrite(t, "{name: free}, ", "")
 	w.apiShows("POST", "config/reload", "", 200)
 	eventually(t, 10*time.Second, "the status counts the customers of the missing plan", func() bool {
-		return strings.Contains(w.output(t, "status"), "plan free is not in the configuration file, so its customers (1)")
+		return strings.Contains(w.output(t, "status"), `plan "free" is not in the configuration file, so requests from 1 customer`)
 	})
 }
 

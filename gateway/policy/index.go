@@ -145,12 +145,13 @@ func (at branch) all(yield func(candidate) bool) {
 	if !yield(at.first) || at.rest == nil {
 		return
 	}
-	lists := [][]candidate{at.rest.always}
-	for i := range at.rest.by {
-		lists = append(lists, at.rest.by[i].all)
+	for _, c := range at.rest.always {
+		if !yield(c) {
+			return
+		}
 	}
-	for _, list := range lists {
-		for _, c := range list {
+	for i := range at.rest.by {
+		for _, c := range at.rest.by[i].all {
 			if !yield(c) {
 				return
 			}

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"iter"
 	"slices"
 	"strings"
 
@@ -116,7 +115,7 @@ func (in *inquiry) searchSpelling(s *selection) {
 
 // eachPossible is index.each for a request with unknown parts. holds is true if the item's condition needs no further check.
 func (in *inquiry) eachPossible(ix *index, visit func(item int, holds bool)) {
-	in.visitAll(slices.Values(ix.always), true, visit)
+	in.visitAll(ix.always, true, visit)
 	for i := range ix.by {
 		b := &ix.by[i]
 		isKnown := b.dim >= 0 && in.unknown.Dimensions&(1<<b.dim) == 0 && len(b.valueOf(in.r)) <= expr.MaxValue
@@ -126,10 +125,10 @@ func (in *inquiry) eachPossible(ix *index, visit func(item int, holds bool)) {
 				in.eachPossibleOf(at, visit)
 			}
 		case len(b.all) > 0:
-			in.visitAll(slices.Values(b.all), false, visit)
+			in.visitAll(b.all, false, visit)
 		case in.unknown.Dimensions&(1<<b.dim) != 0:
 			for _, at := range b.values {
-				if in.visitAll(at.all, false, visit); in.isDone() {
+				if in.visitBranch(at, visit); in.isDone() {
 					return
 				}
 			}
@@ -146,12 +145,18 @@ func (in *inquiry) eachPossibleOf(at branch, visit func(item int, holds bool)) {
 	}
 }
 
-func (in *inquiry) visitAll(list iter.Seq[candidate], isSure bool, visit func(item int, holds bool)) {
-	for c := range list {
-		if in.isDone() {
-			return
+// visitBranch visits all candidates of a branch that the request may or may not take.
+func (in *inquiry) visitBranch(at branch, visit func(item int, holds bool)) {
+	for c := range at.all {
+		if !in.isDone() {
+			visit(c.item, false)
 		}
-		visit(c.item, isSure && c.when == nil)
+	}
+}
+
+func (in *inquiry) visitAll(list []candidate, isSure bool, visit func(item int, holds bool)) {
+	for i := 0; i < len(list) && !in.isDone(); i++ {
+		visit(list[i].item, isSure && list[i].when == nil)
 	}
 }
 

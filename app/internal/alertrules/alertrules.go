@@ -171,7 +171,7 @@ func (r *Rules) redis(conf *config.Config) {
 	stats, ok := r.from.Gateway.Policies.StoreStats()
 	if ok && !stats.Up {
 		r.add(finding.RedisDown, conf.Alerts.After, nil,
-			"Redis is down, so the affected strict limits follow their on_outage setting: %s", stats.Trouble)
+			"redis is down, so the affected strict limits follow their on_outage setting: %s", stats.Trouble)
 	} else if stats.Failing != "" {
 		r.add(finding.RedisDown, conf.Alerts.After, nil, "Calls to Redis keep failing, so their limits follow `on_outage`: %s", stats.Failing)
 	}

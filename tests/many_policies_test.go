@@ -54,7 +54,7 @@ func TestPoliciesThatDoNotFitChangeNothing(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, strings.Replace(apiConfig, "name: gw-1", "name: gw-1, limiter_memory: 16MiB", 1), nil)
 	var items []string
-	for i := range 600 {
+	for i := range 1500 {
 		items = append(items, fmt.Sprintf(`{"text": "{name: p%d, limit: 1, dimensions: [key], when: key == 'c%[1]d'}"}`, i))
 	}
 	w.expectCall(409, "POST changes", `{"policies": [`+strings.Join(items, ",")+`]}`, "node.limiter_memory")

@@ -32,7 +32,8 @@ func (s *Shaping) slowestUpload() Size {
 	for _, o := range s.Overrides {
 		rates = append(rates, *cmp.Or(o.Upload, new(Size)))
 	}
-	if rates = slices.DeleteFunc(rates, func(rate Size) bool { return rate == 0 }); len(rates) == 0 {
+	rates = slices.DeleteFunc(rates, func(rate Size) bool { return rate == 0 })
+	if len(rates) == 0 {
 		return 0
 	}
 	return slices.Min(rates)

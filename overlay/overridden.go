@@ -91,7 +91,9 @@ func warnOfOmittedKeys(d *Draft, p *Plan) {
 	if d.posted == nil {
 		return
 	}
-	file, before, next := pressureOf(d.l.Base), pressureOf(d.l.Conf), pressureOf(p.Next.Conf)
+	file := pressureOf(d.l.Base)
+	before := pressureOf(d.l.Conf)
+	next := pressureOf(p.Next.Conf)
 	var lost []string
 	for _, path := range slices.Sorted(maps.Keys(file)) {
 		section, rest, _ := strings.Cut(path, ".")

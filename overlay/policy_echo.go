@@ -127,7 +127,9 @@ func (o object) overrides() (all []object) {
 
 // dropDerivedOfOverrides is dropDerived for each override. They are matched by name, by condition, or else by place.
 func dropDerivedOfOverrides(sent, shown, written object) {
-	all, before, asWritten := sent.overrides(), shown.overrides(), written.overrides()
+	all := sent.overrides()
+	before := shown.overrides()
+	asWritten := written.overrides()
 	if len(all) == 0 || len(before) != len(asWritten) {
 		return
 	}

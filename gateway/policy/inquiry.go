@@ -128,7 +128,8 @@ func (in *inquiry) eachPossible(ix *index, visit func(item int, holds bool)) {
 			in.visitAll(b.all, false, visit)
 		case in.unknown.Dimensions&(1<<b.dim) != 0:
 			for _, at := range b.values {
-				if in.visitBranch(at, visit); in.isDone() {
+				in.visitBranch(at, visit)
+				if in.isDone() {
 					return
 				}
 			}

@@ -194,7 +194,9 @@ func (c *Callers[V]) Named(name string, now mono.Time) (found []Bucket[V]) {
 
 // WithValue returns the watched buckets that have a value among those of their names.
 func (c *Callers[V]) WithValue(value string) (found []Bucket[V]) {
-	first, middle, last := value+":", ":"+value+":", ":"+value
+	first := value + ":"
+	middle := ":" + value + ":"
+	last := ":" + value
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.list {

@@ -54,7 +54,8 @@ func (m *Meter) judgeSlowerCalm(b Sample) {
 		was.calmFor = 0
 		was.calmTime = b.meanTime()
 	}
-	if was.calmFor += b.Took; was.calmFor >= steadyFor {
+	was.calmFor += b.Took
+	if was.calmFor >= steadyFor {
 		m.backlog = backlog{}
 		m.replaceUsual(b)
 	}

@@ -99,6 +99,7 @@ policies: [{name: none, routes: [limited], limit: 1, window: 1h}]
 func TestAddressListIsNoIntendedBlock(t *testing.T) {
 	x := refusedFor(verdict.Blocked)
 	x.detail = deniedAtRoute.Detail
+	x.relay.Cause = deniedAtRoute.Cause
 	if _, cause := x.classify(); cause.Reason != "forbidden" {
 		t.Errorf("got %+v, want the reason forbidden", cause)
 	}

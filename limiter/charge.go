@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"slices"
 	"time"
 
 	"weir/internal/base/mono"
@@ -55,7 +56,7 @@ func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	if c.state != planned {
 		panic("BUG: limiter: Add was called after Take")
 	}
-	c.steps = append(c.steps, step{})
+	c.steps = slices.Grow(c.steps, 1)[:len(c.steps)+1] // Reset has cleared the step.
 	s := &c.steps[len(c.steps)-1]
 	s.limiter, s.key, s.n, s.soft = l, k, n, soft
 }

@@ -116,11 +116,16 @@ func appendHex64(dst []byte, v uint64) []byte {
 
 // eightDigits returns v in hex, the first digit in the highest byte.
 func eightDigits(v uint32) uint64 {
-	const ones = 0x0101010101010101
 	n := uint64(v)
 	n = (n | n<<16) & 0x0000ffff0000ffff
 	n = (n | n<<8) & 0x00ff00ff00ff00ff
-	n = (n | n<<4) & 0x0f0f0f0f0f0f0f0f // a digit's value in each byte
+	return digitsOf(n | n<<4)
+}
+
+// digitsOf turns the low half of each byte into a hex digit.
+func digitsOf(n uint64) uint64 {
+	const ones = 0x0101010101010101
+	n &= 0x0f * ones
 	letters := (n + 6*ones) >> 4 & ones // 1 where it is 10 or more
 	return n + '0'*ones + letters*('a'-'9'-1)
 }
@@ -145,5 +150,10 @@ func NewSpanID() (id [8]byte) {
 // AppendRequestID appends a new request id, 32 lower-case hex digits (128 random bits), to dst and returns it. It reads
 // no clock and does not allocate if dst has room.
 func AppendRequestID(dst []byte) []byte {
-	return appendHex(dst, NewTraceID())
+	for range 2 {
+		v := rand.Uint64()
+		dst = binary.NativeEndian.AppendUint64(dst, digitsOf(v))
+		dst = binary.NativeEndian.AppendUint64(dst, digitsOf(v>>4))
+	}
+	return dst
 }

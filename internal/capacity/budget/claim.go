@@ -17,6 +17,10 @@ func (c *Claim) Open(a *Account, need Need) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	previous := c.account
+	if previous == nil { // A closed claim holds nothing.
+		c.account = a
+		return true
+	}
 	c.moveLocked(a)
 	for kind, n := range c.held[:allocated] {
 		if n > 0 && a != previous && !c.allowedLocked(kind, need) {
@@ -95,13 +99,13 @@ func (c *Claim) HitOverallLimit() bool {
 // Close gives back all bytes.
 func (c *Claim) Close() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	for kind, n := range c.held {
-		if n != 0 {
+	for kind := range c.held {
+		if n := c.held[kind]; n != 0 {
 			c.account.add(kind, -n)
 		}
 	}
 	c.account = nil
 	c.held = [kinds]int64{}
 	c.denied = [kinds]bool{}
+	c.mu.Unlock()
 }

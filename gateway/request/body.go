@@ -93,7 +93,10 @@ func (f *Facts) Batch() []*Request {
 
 // Arrived returns when the gateway had all that the limits need of the request, or when the request resumed after a pause.
 func (f *Facts) Arrived() mono.Time {
-	at := cmp.Or(f.Resumed, f.Start)
+	at := f.Start
+	if f.Resumed != 0 {
+		at = f.Resumed
+	}
 	if f.Body == nil {
 		return at
 	}

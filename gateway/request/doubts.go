@@ -16,8 +16,11 @@ type Doubt struct {
 
 // Doubts returns the ambiguous parts of r, among those that the configuration reads. It does not allocate if there are none.
 func (s *Rules) Doubts(r *Request) []Doubt {
-	doubts := s.valueDoubts(r)
-	if len(s.limitHeaders) > 0 {
+	var doubts []Doubt
+	if len(s.params)+len(s.cookies)+len(s.lists) > 0 {
+		doubts = s.valueDoubts(r)
+	}
+	if len(s.limitHeaders) > 0 && (s.oddNames || !r.Head.HasPlainNames()) {
 		for _, name := range s.doubtfulHeaders(r) {
 			doubts = append(doubts, s.newDoubt(r, expr.Parts{Reads: expr.Reads{Headers: []string{name}}}, ""))
 		}

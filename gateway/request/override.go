@@ -89,7 +89,7 @@ func overridesOf(r *Request) (fields, params []string) {
 // WithMethod returns a copy of the request that has another method. The copy is good only for finding a route.
 func (r *Request) WithMethod(method string) *Request {
 	other := &Request{Facts: r.Facts, values: r.values}
-	other.override = method
+	other.method = method
 	for i := range r.Rules.Dimensions {
 		if r.Rules.Dimensions[i].IsMethod() {
 			other.SetDimension(i, method)

@@ -2,9 +2,9 @@ package request
 
 import (
 	"bytes"
+	"math"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"weir/gateway/route"
@@ -71,7 +71,8 @@ func plainID(s string) bool {
 
 // ReadTarget checks method and Host, splits the request target (RFC 9112, section 3.2) and normalises the path.
 func (r *Request) ReadTarget() verdict.Verdict {
-	target, method := r.Head.Target(), r.Method()
+	target, method := r.Head.Target(), http1.View(r.Head.Method())
+	r.method = method
 	if method == "CONNECT" || method == "TRACE" {
 		return verdict.Verdict{Reason: verdict.BadRequest, Status: 405, Detail: method + " is not supported"}
 	}
@@ -137,55 +138,85 @@ func (r *Request) SetTarget(target []byte) error {
 
 // SetHost sets Authority and Host, and reports whether the authority is well-formed.
 func (r *Request) SetHost(authority []byte) bool {
-	host, ok := splitHost(authority)
-	if !ok {
-		return false
-	}
-	if n := len(host) - 1; n > 0 && host[n] == '.' {
-		host = host[:n]
-	}
-	r.Authority, r.host, r.rewritten = http1.View(authority), http1.View(host), r.rewritten[:0]
-	for i, c := range host {
-		if 'A' <= c && c <= 'Z' {
-			if len(r.rewritten) == 0 {
-				r.rewritten = append(slices.Grow(r.rewritten, 256), host...)
-				r.host = http1.View(r.rewritten)
-			}
-			r.rewritten[i] = c | 0x20
+	last := &r.lastHost
+	if len(authority) == 0 || !bytes.Equal(authority, last.authority) { // Most requests have the host of the one before.
+		host, isLower, ok := splitHost(authority)
+		if !ok {
+			return false
 		}
+		if n := len(host) - 1; n > 0 && host[n] == '.' {
+			host = host[:n]
+		}
+		*last = checkedHost{append(last.authority[:0], authority...), len(host), isLower}
+	}
+	r.Authority = http1.View(authority)
+	r.host = r.Authority[:last.hostLen]
+	r.rewritten = r.rewritten[:0]
+	if !last.isLower {
+		r.lowerHost()
 	}
 	return true
 }
 
+// checkedHost is a well-formed authority.
+type checkedHost struct {
+	authority []byte
+	hostLen   int // without the port and a final dot
+	isLower   bool
+}
+
+// lowerHost replaces the host with a copy in lower case.
+func (r *Request) lowerHost() {
+	r.rewritten = append(slices.Grow(r.rewritten, 256), r.host...)
+	for i, c := range r.rewritten {
+		if 'A' <= c && c <= 'Z' {
+			r.rewritten[i] = c | 0x20
+		}
+	}
+	r.host = http1.View(r.rewritten)
+}
+
 // splitHost checks an authority (RFC 3986, section 3.2, without user info) and returns it without its port.
-func splitHost(b []byte) (host []byte, ok bool) {
-	if len(b) == 0 || len(b) > 255+6 {
-		return nil, false
+// If isLower, the host has no capital letter.
+func splitHost(b []byte) (host []byte, isLower, ok bool) {
+	if len(b) == 0 || len(b) > 255+len(":65535") {
+		return nil, false, false
 	}
-	host, port := b, []byte(nil)
+	var n int
 	if b[0] == '[' {
-		i := bytes.IndexByte(b, ']')
-		if i < 0 {
-			return nil, false
-		}
-		a, err := netip.ParseAddr(string(b[1:i]))
-		if err != nil || !a.Is6() || a.Zone() != "" {
-			return nil, false
-		}
-		host, port = b[:i+1], b[i+1:]
+		n = ipv6Len(b)
 	} else {
-		if i := bytes.IndexByte(b, ':'); i >= 0 {
-			host, port = b[:i], b[i:]
-		}
-		if !http1.HostName(host) {
-			return nil, false
+		n, isLower = http1.HostLen(b)
+	}
+	return b[:n], isLower, n > 0 && isPort(b[n:])
+}
+
+// ipv6Len returns the length of the address in brackets that b begins with, or 0.
+func ipv6Len(b []byte) int {
+	i := bytes.IndexByte(b, ']')
+	if i < 0 {
+		return 0
+	}
+	if a, err := netip.ParseAddr(string(b[1:i])); err != nil || !a.Is6() || a.Zone() != "" {
+		return 0
+	}
+	return i + 1
+}
+
+// isPort reports whether b may follow a host: it is empty, a colon, or a colon and a port.
+func isPort(b []byte) bool {
+	if len(b) == 0 {
+		return true
+	}
+	port := 0
+	for _, c := range b[1:] {
+		digit := c - '0'
+		port = port*10 + int(digit)
+		if digit > 9 || port > math.MaxUint16 {
+			return false
 		}
 	}
-	if len(port) == 0 {
-		return host, true
-	}
-	n, err := strconv.ParseUint(string(port[1:]), 10, 16)
-	return host, port[0] == ':' && (len(port) == 1 || err == nil && n > 0)
+	return b[0] == ':' && (len(b) == 1 || port > 0)
 }
 
 // Match returns the first rule of t that matches, or -1, and whether the path has an encoded slash. It sets what Path returns.
@@ -214,6 +245,9 @@ func (r *Request) Match(t *route.Table, announced string) (rule int, slashed boo
 
 // Lookalikes follows Match, and returns the rules that the request misses only by the spelling of its path.
 func (r *Request) Lookalikes(s *route.Spellings, taken int, announced string) []route.Lookalike {
+	if s == nil {
+		return nil
+	}
 	r.announced = announced
 	found := s.Find(r, taken)
 	if decoded := r.path; found == nil && decoded != r.NormalPath && strings.Contains(r.NormalPath, route.EncodedSlash) {

@@ -39,6 +39,7 @@ type Request struct {
 
 	query     []byte // holds RawQuery after RemoveParams
 	values    [maxDimensions]string
+	lastHost  checkedHost
 	rewritten []byte // holds host and path if they are not as sent
 }
 
@@ -92,7 +93,7 @@ type Facts struct {
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""
 	announced  string // the method of the request to come, while the route of a preflight is looked for
-	override   string // This method replaces the real one in a copy from WithMethod.
+	method     string // set by ReadTarget, or another one in a copy from WithMethod
 	id         [40]byte
 	idLen      int
 	known, has uint64 // of values, a bit each
@@ -131,13 +132,14 @@ func (r *Request) Reset() {
 	if r.Caller.Proof != NotAsked {
 		r.Credentials = Credentials{Scopes: r.Credentials.Scopes[:0]}
 	}
-	r.Facts, r.Switches = Facts{}, r.Switches[:0]
+	r.Facts = Facts{}
+	r.Switches = r.Switches[:0]
 }
 
 // Detach copies the request out of the connection's read buffer, which can then be released.
 func (r *Request) Detach() {
 	r.Head.Buf = bytes.Clone(r.Head.Buf)
-	views := [...]*string{&r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery, &r.sentQuery, &r.Credentials.Key}
+	views := [...]*string{&r.method, &r.host, &r.path, &r.Authority, &r.SentPath, &r.NormalPath, &r.RawQuery, &r.sentQuery, &r.Credentials.Key}
 	for _, s := range views {
 		*s = strings.Clone(*s)
 	}
@@ -151,8 +153,8 @@ func (r *Request) Method() string {
 	if r.announced != "" {
 		return r.announced
 	}
-	if r.override != "" {
-		return r.override
+	if r.method != "" {
+		return r.method
 	}
 	return http1.View(r.Head.Method())
 }

@@ -130,7 +130,7 @@ func TestCountingDoesNotAllocate(t *testing.T) {
 func TestSplitHost(t *testing.T) {
 	f := func(authority, want string) {
 		t.Helper()
-		host, ok := splitHost([]byte(authority))
+		host, _, ok := splitHost([]byte(authority))
 		if ok != (want != "") || ok && string(host) != want {
 			t.Errorf("%q: %q, %v; want %q", authority, host, ok, want)
 		}
@@ -183,7 +183,7 @@ func FuzzSplitHost(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		host, ok := splitHost(b)
+		host, _, ok := splitHost(b)
 		if !ok {
 			return
 		}
@@ -205,7 +205,7 @@ func FuzzSplitHost(f *testing.F) {
 		if rest := b[len(host):]; len(rest) > 0 && (rest[0] != ':' || strings.Trim(string(rest[1:]), "0123456789") != "") {
 			t.Fatalf("%q stands behind the host of %q", rest, b)
 		}
-		again, ok := splitHost(host)
+		again, _, ok := splitHost(host)
 		if !ok || !bytes.Equal(again, host) {
 			t.Fatalf("the host %q of %q is no host", host, b)
 		}

@@ -328,10 +328,13 @@ func mistakable(name []byte, field string) bool {
 
 // miscased reports whether a method is a standard one in the wrong case. Methods are case-sensitive, but some servers ignore that.
 func miscased(method string) bool {
-	for _, known := range [...]string{"get", "head", "post", "put", "patch", "delete", "options", "trace", "connect", "query"} {
-		if len(method) == len(known) && http1.EqualFold(method, known) {
-			return strings.ContainsFunc(method, func(r rune) bool { return 'a' <= r && r <= 'z' })
-		}
+	return !isStandardMethod(method) && isStandardMethod(strings.ToUpper(method))
+}
+
+func isStandardMethod(method string) bool {
+	switch method {
+	case "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "QUERY":
+		return true
 	}
 	return false
 }

@@ -33,16 +33,9 @@ const (
 
 // Body reads the body of one message. The zero value is an empty body. Not safe for concurrent use.
 type Body struct {
-	rd     *Reader
-	stream Stream
-	lim    Limits
-	kind   bodyKind
-	state  chunkState
-	done   bool
-	padded bool  // whether whitespace may follow a chunk size
-	left   int64 // of the body, or of the chunk
-	read   int64
-	ext    int
+	rd  *Reader
+	lim Limits
+	progress
 
 	// Max limits the body's length; 0 is unlimited. A longer body fails with BodyTooLarge as early as possible, which for a chunk is at
 	// its size line.
@@ -51,6 +44,18 @@ type Body struct {
 	// Trailers holds the trailer fields once Next has returned io.EOF on a chunked body. Its views are valid until the
 	// reader's next Fill.
 	Trailers Head
+}
+
+// progress is how far a body has been read.
+type progress struct {
+	stream Stream
+	kind   bodyKind
+	state  chunkState
+	done   bool
+	padded bool  // whether whitespace may follow a chunk size
+	left   int64 // of the body, or of the chunk
+	read   int64
+	ext    int
 }
 
 // Request makes b the body that follows request head h on rd.
@@ -101,9 +106,12 @@ func (b *Body) FromStream(s Stream) {
 func NoBody(status int) bool { return status < 200 || status == 204 || status == 304 }
 
 func (b *Body) reset(rd *Reader, lim Limits) {
-	f := b.Trailers.Fields[:0]
-	*b = Body{rd: rd, lim: lim}
-	b.Trailers.Fields = f
+	if b.Chunked() {
+		b.Trailers = Head{Fields: b.Trailers.Fields[:0]}
+	}
+	b.progress = progress{}
+	b.rd, b.lim = rd, lim
+	b.Max = 0
 }
 
 // Release forgets the message, and the reader.

@@ -29,7 +29,8 @@ func (h *Head) EndTarget(b []byte, host string) {
 func (h *Head) BeginResponse(status int, reason string) {
 	b := append(h.Buf[:0], "HTTP/1.1 "...)
 	h.Reset()
-	b = append(b, byte('0'+status/100), byte('0'+status/10%10), byte('0'+status%10), ' ')
+	code := uint32(status) // Unsigned division is shorter.
+	b = append(b, byte('0'+code/100), byte('0'+code/10%10), byte('0'+code%10), ' ')
 	h.Status, h.Minor, h.reason = status, 1, span{uint32(len(b)), uint32(len(reason))}
 	h.Buf = append(append(b, reason...), '\r', '\n')
 }
@@ -37,9 +38,11 @@ func (h *Head) BeginResponse(status int, reason string) {
 // Open starts a field, and returns the buffer to append its value to. End takes it back.
 func (h *Head) Open(name string) []byte {
 	at := uint32(len(h.Buf))
-	h.Fields = append(h.Fields, Field{})
-	f := &h.Fields[len(h.Fields)-1] // filled in place: copying a struct right after writing its parts stalls the processor
-	f.name, f.nameLen, f.value, f.neat = at, uint16(len(name)), at+uint32(len(name))+2, true
+	h.absent &^= lengthBit(len(name))
+	f := h.newField()
+	f.name, f.nameLen = at, uint16(len(name))
+	f.value = at + uint32(len(name)+len(": "))
+	f.neat = true
 	return append(append(h.Buf, name...), ':', ' ')
 }
 
@@ -66,11 +69,71 @@ func (h *Head) AddInt(name string, n int64) { h.End(strconv.AppendInt(h.Open(nam
 
 // AddFrom adds field i of another head.
 func (h *Head) AddFrom(src *Head, i int) {
+	h.mayHaveNamesOf(src)
 	h.Fields = append(h.Fields, src.Fields[i])
 	f := &h.Fields[len(h.Fields)-1]
 	f.name = uint32(len(h.Buf))
 	f.value, f.neat, f.Hop = f.name+uint32(f.nameLen)+2, true, false
 	h.Buf = src.AppendField(h.Buf, i)
+}
+
+// AddSome adds the fields of another head that keep accepts. It copies adjacent lines together.
+func (h *Head) AddSome(src *Head, keep func(i int) bool) {
+	start := 0
+	for i := range src.Fields {
+		isKept := keep(i)
+		if isKept && src.Fields[i].neat {
+			continue
+		}
+		if start < i {
+			h.addLines(src, start, i)
+		}
+		if isKept {
+			h.AddFrom(src, i)
+		}
+		start = i + 1
+	}
+	if start < len(src.Fields) {
+		h.addLines(src, start, len(src.Fields))
+	}
+}
+
+// addLines adds src.Fields[start:end], which are all neat.
+func (h *Head) addLines(src *Head, start, end int) {
+	first, last := &src.Fields[start], &src.Fields[end-1]
+	shift := uint32(len(h.Buf)) - first.name
+	h.Buf = append(h.Buf, src.Buf[first.name:last.value+last.valueLen+uint32(len(crlf))]...)
+	h.mayHaveNamesOf(src)
+
+	before := len(h.Fields)
+	h.Fields = append(h.Fields, src.Fields[start:end]...)
+	added := h.Fields[before:]
+	for i := range added {
+		added[i].name += shift
+		added[i].value += shift
+		added[i].Hop = false
+	}
+}
+
+func (h *Head) mayHaveNamesOf(src *Head) {
+	h.absent &= src.absent
+	h.plainNames = h.plainNames && src.plainNames
+}
+
+// Mark is a point in the building of a head.
+type Mark struct {
+	bytes, fields int
+	absent        uint64
+}
+
+// Mark returns the current point, for Rewind.
+func (h *Head) Mark() Mark { return Mark{len(h.Buf), len(h.Fields), h.absent} }
+
+// Rewind removes the fields that were added since m. No earlier field may have been removed.
+func (h *Head) Rewind(m Mark) {
+	h.Buf = h.Buf[:m.bytes]
+	h.Fields = h.Fields[:m.fields]
+	h.absent = m.absent
 }
 
 // Remove removes field i of a built head.

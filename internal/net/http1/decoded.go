@@ -48,19 +48,10 @@ func (d *Decoded) Add(name, value string) {
 	case len(name) > maxName:
 		d.Fault = BadName
 	default:
-		plain := byte(isPlain)
-		for i := range len(name) {
-			plain &= class[name[i]]
-		}
 		h.Add(name, value)
 		i := len(h.Fields) - 1
-		f := &h.Fields[i]
-		k, bit := known(h.Name(i)), nameBit(h.Name(i))
-		f.Known, f.Hop, f.Underscore, f.Again = k, k.HopByHop(), plain == 0, h.seen&bit != 0
-		h.seen |= bit
-		if k != Other && !h.trailer {
-			d.Fault = h.note(k, h.Value(i))
-		}
+		h.Fields[i].Underscore = !allOf(h.Name(i), isPlain)
+		d.Fault = h.classify(&h.Fields[i], h.Name(i))
 	}
 }
 

@@ -2,6 +2,7 @@ package http1
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"unsafe"
 )
 
@@ -76,35 +77,46 @@ var names = [...]struct {
 	{"weir-customer", WeirCaller}, {"weir-plan", WeirCaller}, {"weir-key-id", WeirCaller}, {"weir-scopes", WeirCaller}, {"weir-auth", WeirCaller},
 }
 
-const longestName = len("proxy-authorization")
+// knownName is an entry of names, prepared for comparisons.
+type knownName struct {
+	words nameWords
+	size  int
+	known Known
+}
 
-// nameAt leads from a length and the ends of a name to an index into names, plus one. No two names share both.
-var nameAt = func() (at [longestName + 1][32]uint8) {
-	for i, n := range names {
-		p := &at[len(n.name)][ends([]byte(n.name))]
-		if *p != 0 {
-			panic("BUG: http1: two names have the same length and the same hash")
+// nameAt has each known name at its hash. No two share one.
+var nameAt = func() (at [256]*knownName) {
+	for _, n := range names {
+		name := []byte(n.name)
+		if at[hashOf(name)] != nil {
+			panic("BUG: http1: two names have the same hash")
 		}
-		*p = uint8(i + 1)
+		at[hashOf(name)] = &knownName{wordsOf(name), len(name), n.known}
 	}
 	return at
 }()
 
-// ends is the same for a letter in either case.
-func ends(name []byte) byte { return (name[0] + 2*name[len(name)-1]) & 31 }
+// hashOf hashes a name that is not empty by its length and its ends. The result is the same in any case.
+func hashOf(name []byte) uint8 {
+	return 49*uint8(len(name)) + (name[0] | 0x20) + 2*(name[len(name)-1]|0x20)
+}
+
+// lengthBit returns the bit in Head.absent for names of n bytes.
+func lengthBit(n int) uint64 { return 1 << (n & 63) }
 
 // known classifies a header name, in any case. It must be a token.
 func known(name []byte) Known {
-	n := len(name)
-	if n == 0 {
+	if len(name) == 0 {
 		return Other
 	}
-	if n <= longestName {
-		if i := nameAt[n][ends(name)]; i != 0 && words[i-1] == wordsOf(name) {
-			return names[i-1].known
-		}
+	return knownByHash(name, hashOf(name))
+}
+
+func knownByHash(name []byte, hash uint8) Known {
+	if n := nameAt[hash]; n != nil && n.size == len(name) && wordsOf(name) == n.words {
+		return n.known
 	}
-	if name[0]|0x20 == 'x' && n > len(forwardedPrefix) && EqualFold(name[:len(forwardedPrefix)], forwardedPrefix) {
+	if name[0]|0x20 == 'x' && len(name) > len(forwardedPrefix) && EqualFold(name[:len(forwardedPrefix)], forwardedPrefix) {
 		return XForwardedOther
 	}
 	return Other
@@ -112,14 +124,6 @@ func known(name []byte) Known {
 
 // nameWords is a struct rather than an array so that it stays in registers.
 type nameWords struct{ first, last, middle uint64 }
-
-// words are the names as wordsOf gives them.
-var words = func() (w [len(names)]nameWords) {
-	for i, n := range names {
-		w[i] = wordsOf([]byte(n.name))
-	}
-	return w
-}()
 
 // wordsOf returns all bytes of a name of at most 24, with bit 0x20 set, in words that overlap: two tokens of the same length with equal
 // words are equal in lower case, if one of them has only letters, digits and dashes. (No token has the control bytes that a digit and a
@@ -166,23 +170,30 @@ const (
 	isToken = 1 << iota
 	isTarget
 	isHost
+	isLowerHost
 	isPlain // in a header name, the same to everybody
+	isValue // in a field value: no control byte but tab
 )
 
 var class = func() (t [256]uint8) {
+	for c := range t {
+		if (c >= ' ' && c != 0x7f) || c == '\t' {
+			t[c] |= isValue
+		}
+	}
 	t['-'] |= isPlain
 	for c := '0'; c <= '9'; c++ {
-		t[c] |= isToken | isHost | isPlain
+		t[c] |= isToken | isHost | isLowerHost | isPlain
 	}
 	for c := 'a'; c <= 'z'; c++ {
-		t[c] |= isToken | isHost | isPlain
+		t[c] |= isToken | isHost | isLowerHost | isPlain
 		t[c-0x20] |= isToken | isHost | isPlain
 	}
 	for _, c := range "!#$%&'*+-.^_`|~" {
 		t[c] |= isToken
 	}
 	for _, c := range "-._~!$&'()*+,;=%" { // reg-name of RFC 3986
-		t[c] |= isHost
+		t[c] |= isHost | isLowerHost
 	}
 	for c := 0x21; c < 0x7f; c++ {
 		t[c] |= isTarget
@@ -196,20 +207,27 @@ var class = func() (t [256]uint8) {
 	return t
 }()
 
-func allOf(b []byte, mask uint8) bool {
-	for _, c := range b {
+// prefixLen returns how many bytes at the start of b are in a class.
+func prefixLen(b []byte, mask uint8) int {
+	for i, c := range b {
 		if class[c]&mask == 0 {
-			return false
+			return i
 		}
 	}
-	return len(b) > 0
+	return len(b)
 }
+
+func allOf(b []byte, mask uint8) bool { return len(b) > 0 && prefixLen(b, mask) == len(b) }
 
 // Token reports whether s is a token (RFC 9110, section 5.6.2).
 func Token[T []byte | string](s T) bool { return allOf([]byte(s), isToken) }
 
-// HostName reports whether b may be the host of an authority: a registered name or an IPv4 address (RFC 3986).
-func HostName(b []byte) bool { return allOf(b, isHost) }
+// HostLen returns the length of the registered name or IPv4 address (RFC 3986) that b begins with. If isLower, it has no capital.
+func HostLen(b []byte) (n int, isLower bool) {
+	lower := prefixLen(b, isLowerHost)
+	n = lower + prefixLen(b[lower:], isHost)
+	return n, n == lower
+}
 
 const (
 	ones  = 0x0101010101010101
@@ -217,30 +235,37 @@ const (
 )
 
 // cleanValue reports whether b has no control byte but tab. Bytes from 0x80 up (obs-text) are let pass.
-func cleanValue(b []byte) bool {
-	last := len(b) - 8
-	if last < 0 {
-		return cleanSlow(b)
-	}
-	for i := 0; ; i = min(i+8, last) { // the last word overlaps the one before
-		v := binary.LittleEndian.Uint64(b[i:])
-		low := (v - ones*0x20) & ^v & highs // some byte is below 0x20
-		x := v ^ ones*0x7f
-		del := (x - ones) & ^x & highs // some byte is 0x7f
-		if low|del != 0 && !cleanSlow(b[i:i+8]) {
-			return false
-		}
-		if i == last {
-			return true
+func cleanValue(b []byte) bool { return valueEnd(b, 0) == len(b) }
+
+// valueEnd returns the index of the first byte from i on that a field value can't have, or len(b).
+func valueEnd(b []byte, i int) int {
+	for ; i >= 0 && i < len(b)-7; i += 8 {
+		// A byte's high bit is set if it is below 0x20, or 0x7f. A carry may flag a valid byte too, so the table has the last word.
+		word := binary.LittleEndian.Uint64(b[i : i+8])
+		if suspects := ((word - ones*0x20) | (word + ones)) &^ word & highs; suspects != 0 {
+			i += bits.TrailingZeros64(suspects) / 8
+			break
 		}
 	}
+	for uint(i) < uint(len(b)) && class[b[i]]&isValue != 0 {
+		i++
+	}
+	return i
 }
 
-func cleanSlow(b []byte) bool {
-	for _, c := range b {
-		if c < 0x20 && c != '\t' || c == 0x7f {
-			return false
+// lettersEnd skips letters and dashes from i on, eight at a time. It may stop early near the end of b.
+func lettersEnd(b []byte, i int) int {
+	for ; i >= 0 && i < len(b)-7; i += 8 {
+		word := binary.LittleEndian.Uint64(b[i : i+8])
+		if others := ^(between(word|ones*0x20, 'a', 'z') | between(word, '-', '-')) & highs; others != 0 {
+			return i + bits.TrailingZeros64(others)/8
 		}
 	}
-	return true
+	return i
+}
+
+// between sets the high bit of each byte that is from lo to hi. The other bits mean nothing, and neither do the bytes that follow
+// one above 0x7f.
+func between(word, lo, hi uint64) uint64 {
+	return (word + ones*(0x80-lo)) &^ (word + ones*(0x7f-hi)) &^ word
 }

@@ -2,6 +2,7 @@ package http1
 
 import (
 	"bytes"
+	"math"
 	"unicode/utf8"
 )
 
@@ -30,20 +31,27 @@ type Head struct {
 	UpgradeOpt bool // Connection: upgrade
 	first      [knowns]uint16
 	hopped     bool   // a Connection field names fields
-	seen       uint64 // a bit for each name that was there, by a hash
+	plainNames bool   // whether it is known that no field has Again or Underscore set
+	seen       uint64 // a bit for the hash of each name that has arrived
+	absent     uint64 // a bit for each length that no name has; see lengthBit
 
-	pos, scan int // resume: start of the next line, end of what was searched for its end
-	lines     int // lines parsed, the start line included
-	blank     bool
-	trailer   bool // fields of a trailer section say nothing about framing
+	pos     int  // start of the next line
+	scan    int  // end of the search for an incomplete line's end
+	started bool // whether the start line has been parsed
+	blank   bool // whether an empty line has come before it
+	trailer bool // fields of a trailer section say nothing about framing
 }
 
 type span struct{ off, len uint32 }
 
 // Reset empties h, keeping the memory of Fields.
 func (h *Head) Reset() {
-	f := h.Fields[:0]
-	*h = Head{Fields: f, Length: -1}
+	fields := h.Fields[:0]
+	*h = Head{}
+	h.Fields = fields
+	h.Length = -1
+	h.plainNames = true
+	h.absent = math.MaxUint64
 }
 
 // ParseRequest parses a request head at the start of buf, and returns its length. Call Reset first. If it returns 0, call it again
@@ -55,61 +63,84 @@ func (h *Head) ParseResponse(buf []byte, lim Limits) (int, Fault) { return h.par
 
 // ParseTrailers is ParseRequest for the trailers of a chunked body, including the final empty line.
 func (h *Head) ParseTrailers(buf []byte, lim Limits) (int, Fault) {
-	h.lines, h.trailer = max(h.lines, 1), true
+	h.started = true
+	h.trailer = true
 	return h.parse(buf, lim, false)
 }
 
 func (h *Head) parse(buf []byte, lim Limits, request bool) (int, Fault) {
 	h.Buf = buf
-	for {
-		i := bytes.IndexByte(buf[h.scan:], '\n')
-		if i < 0 {
-			h.scan = len(buf)
-			if len(buf) >= lim.Bytes {
-				return 0, h.oversize(request)
-			}
-			return 0, None
+	text := buf[:min(len(buf), lim.Bytes)]
+
+	// A line that arrives in many pieces is parsed only once it is complete.
+	if h.scan > h.pos {
+		if line, f := h.nextLine(text, lim, request); line == nil {
+			return 0, f
 		}
-		end := h.scan + i
-		if end >= lim.Bytes {
-			return 0, h.oversize(request)
-		}
-		if end == h.pos || buf[end-1] != '\r' {
-			return 0, BareLF
-		}
-		line := buf[h.pos : end-1]
-		start := h.pos
-		h.pos, h.scan = end+1, end+1
-		switch {
-		case h.lines == 0:
-			if len(line) == 0 { // RFC 9112, section 2.2: one empty line before a request is let pass
-				if !request || h.blank {
-					return 0, BadLine
-				}
-				h.blank = true
-				continue
-			}
-			var f Fault
-			if request {
-				f = h.requestLine(line, start)
-			} else {
-				f = h.statusLine(line, start)
-			}
-			if f != None {
-				return 0, f
-			}
-		case len(line) == 0:
-			return h.end(buf, request)
-		default:
-			if len(h.Fields) >= lim.Fields {
-				return 0, TooManyFields
-			}
-			if f := h.field(line, start); f != None {
-				return 0, f
-			}
-		}
-		h.lines++
 	}
+	for !h.started {
+		line, f := h.nextLine(text, lim, request)
+		if line == nil {
+			return 0, f
+		}
+		if f = h.startLine(line, request); f != None {
+			return 0, f
+		}
+		h.pos += len(line) + len(crlf)
+	}
+	for !isLineEnd(text, h.pos) {
+		if len(h.Fields) >= lim.Fields {
+			return 0, h.fieldFault(text, lim, request)
+		}
+		f, name := h.parseField(text)
+		if f == nil {
+			return 0, h.fieldFault(text, lim, request)
+		}
+		if fault := h.classify(f, name); fault != None {
+			return 0, fault
+		}
+	}
+	h.pos += len(crlf)
+	return h.end(buf, request)
+}
+
+const crlf = "\r\n"
+
+// isLineEnd reports whether b has a CRLF at i.
+func isLineEnd(b []byte, i int) bool { return i >= 0 && i < len(b)-1 && b[i] == '\r' && b[i+1] == '\n' }
+
+// nextLine returns the line at h.pos without its end. It returns nil with a fault, or with None if more bytes must arrive.
+func (h *Head) nextLine(text []byte, lim Limits, request bool) ([]byte, Fault) {
+	from := max(h.pos, h.scan)
+	i := bytes.IndexByte(text[from:], '\n')
+	if i < 0 {
+		h.scan = len(text)
+		if len(text) >= lim.Bytes {
+			return nil, h.oversize(request)
+		}
+		return nil, None
+	}
+	end := from + i
+	if end == h.pos || text[end-1] != '\r' {
+		return nil, BareLF
+	}
+	return text[h.pos : end-1], None
+}
+
+func (h *Head) startLine(line []byte, request bool) (f Fault) {
+	switch {
+	case len(line) == 0 && request && !h.blank: // RFC 9112, section 2.2 allows one empty line before a request.
+		h.blank = true
+		return None
+	case len(line) == 0:
+		return BadLine
+	case request:
+		f = h.requestLine(line, h.pos)
+	default:
+		f = h.statusLine(line, h.pos)
+	}
+	h.started = true
+	return f
 }
 
 // end judges the head as a whole: its last line has come.
@@ -127,36 +158,41 @@ func (h *Head) end(buf []byte, request bool) (int, Fault) {
 }
 
 func (h *Head) oversize(request bool) Fault {
-	if request && h.lines == 0 {
+	if request && !h.started {
 		return TargetTooLong
 	}
 	return HeadTooLarge
 }
 
 func (h *Head) requestLine(line []byte, at int) Fault {
-	i := bytes.IndexByte(line, ' ')
-	if i <= 0 {
-		return BadLine
+	methodEnd := prefixLen(line, isToken)
+	if methodEnd == 0 || methodEnd == len(line) || line[methodEnd] != ' ' {
+		return wordFault(line, BadMethod)
 	}
-	if !allOf(line[:i], isToken) {
-		return BadMethod
+	rest := line[methodEnd+1:]
+	targetEnd := prefixLen(rest, isTarget)
+	if targetEnd == 0 || targetEnd == len(rest) || rest[targetEnd] != ' ' {
+		targetEnd = bytes.IndexByte(rest, ' ')
+		if targetEnd <= 0 || !hasUTF8Query(rest[:targetEnd]) {
+			return wordFault(rest, BadTarget)
+		}
 	}
-	rest := line[i+1:]
-	j := bytes.IndexByte(rest, ' ')
-	if j <= 0 {
-		return BadLine
-	}
-	if !allOf(rest[:j], isTarget) && !hasUTF8Query(rest[:j]) {
-		return BadTarget
-	}
-	minor, ok := version(rest[j+1:])
+	minor, ok := version(rest[targetEnd+1:])
 	if !ok {
 		return BadVersion
 	}
 	h.Minor = minor
-	h.method = span{uint32(at), uint32(i)}
-	h.target = span{uint32(at + i + 1), uint32(j)}
+	h.method = span{uint32(at), uint32(methodEnd)}
+	h.target = span{uint32(at + methodEnd + 1), uint32(targetEnd)}
 	return None
+}
+
+// wordFault returns f, unless b doesn't even begin with a word and a space.
+func wordFault(b []byte, f Fault) Fault {
+	if bytes.IndexByte(b, ' ') <= 0 {
+		return BadLine
+	}
+	return f
 }
 
 func (h *Head) statusLine(line []byte, at int) Fault {
@@ -195,71 +231,105 @@ func version(b []byte) (minor uint8, ok bool) {
 	return b[7] - '0', true
 }
 
-func (h *Head) field(line []byte, at int) Fault {
-	if line[0] == ' ' || line[0] == '\t' {
-		return Folded
-	}
-	n, all := 0, byte(isPlain)
-	for n < len(line) {
-		c := class[line[n]]
+// parseField adds the field at h.pos, and reads each byte of its line once. It returns nil if the line is incomplete or malformed.
+func (h *Head) parseField(text []byte) (f *Field, name []byte) {
+	at := h.pos
+	colon := lettersEnd(text, at)
+	isOdd := false
+	for ; uint(colon) < uint(len(text)) && text[colon] != ':'; colon++ {
+		c := class[text[colon]]
 		if c&isToken == 0 {
-			break
+			return nil, nil
 		}
-		all &= c
-		n++
+		isOdd = isOdd || c&isPlain == 0
 	}
-	if n == 0 || n == len(line) || line[n] != ':' || n > maxName {
-		return BadName
+	lineEnd := valueEnd(text, colon+1)
+	if colon == at || colon-at > maxName || !isLineEnd(text, lineEnd) {
+		return nil, nil
 	}
-	v, end := n+1, len(line)
-	for v < end && (line[v] == ' ' || line[v] == '\t') {
-		v++
+	h.pos = lineEnd + len(crlf)
+
+	f = h.newField()
+	f.name, f.nameLen = uint32(at), uint16(colon-at)
+	f.Underscore = isOdd
+	start, end := colon+len(": "), lineEnd
+	f.neat = text[colon+1] == ' ' && (start == end || min(text[start], text[end-1]) > ' ')
+	if !f.neat {
+		start, end = trimBlanks(text, colon+1, lineEnd)
 	}
-	for end > v && (line[end-1] == ' ' || line[end-1] == '\t') {
-		end--
-	}
-	value := line[v:end]
-	if !cleanValue(value) {
-		if bytes.IndexByte(value, '\r') >= 0 {
-			return BareCR
-		}
-		return BadValue
-	}
-	name := line[:n]
-	k, bit := known(name), nameBit(name)
-	h.Fields = append(h.Fields, Field{})
-	f := &h.Fields[len(h.Fields)-1] // filled in place, as in Open
-	f.name, f.nameLen, f.value, f.valueLen = uint32(at), uint16(n), uint32(at+v), uint32(end-v)
-	f.Known, f.Hop, f.Underscore, f.Again = k, k.HopByHop(), all == 0, h.seen&bit != 0
-	f.neat = v == n+2 && line[n+1] == ' ' && end == len(line)
+	f.value, f.valueLen = uint32(start), uint32(end-start)
+	return f, text[at:colon]
+}
+
+// classify marks the last field by its name, and records what a known field says.
+func (h *Head) classify(f *Field, name []byte) Fault {
+	hash := hashOf(name)
+	bit := uint64(1) << (hash % 64)
+	f.Again = h.seen&bit != 0
 	h.seen |= bit
-	if k != Other && !h.trailer {
-		return h.note(k, value)
+	h.absent &^= lengthBit(len(name))
+	if f.Again || f.Underscore {
+		h.plainNames = false
 	}
-	return None
+	k := knownByHash(name, hash)
+	if k == Other {
+		return None
+	}
+	f.Known = k
+	f.Hop = k.HopByHop()
+	if h.trailer {
+		return None
+	}
+	return h.note(k)
+}
+
+// newField appends a field for the caller to fill in place. Copying a struct right after writing its parts stalls the processor.
+func (h *Head) newField() *Field {
+	i := len(h.Fields)
+	h.Fields = append(h.Fields, Field{})
+	return &h.Fields[i]
+}
+
+// fieldFault says why the line at h.pos was not added. It returns None if more bytes must arrive.
+func (h *Head) fieldFault(text []byte, lim Limits, request bool) Fault {
+	line, f := h.nextLine(text, lim, request)
+	name, value, hasColon := bytes.Cut(line, []byte(":"))
+	switch {
+	case line == nil:
+		return f
+	case len(h.Fields) >= lim.Fields:
+		return TooManyFields
+	case isBlank(line[0]):
+		return Folded
+	case !hasColon || !allOf(name, isToken) || len(name) > maxName:
+		return BadName
+	case bytes.IndexByte(value, '\r') >= 0:
+		return BareCR
+	}
+	return BadValue
 }
 
 const maxName = 1 << 15
 
-// trimBlanks is bytes.Trim for spaces and tabs, without the set that it builds for each call.
-func trimBlanks(b []byte) []byte {
-	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
-		b = b[1:]
+func isBlank(c byte) bool { return c == ' ' || c == '\t' }
+
+// trimBlanks returns the bounds of b[start:end] without the spaces and tabs around it.
+func trimBlanks(b []byte, start, end int) (int, int) {
+	for start < end && isBlank(b[start]) {
+		start++
 	}
-	for len(b) > 0 && (b[len(b)-1] == ' ' || b[len(b)-1] == '\t') {
-		b = b[:len(b)-1]
+	for end > start && isBlank(b[end-1]) {
+		end--
 	}
-	return b
+	return start, end
 }
 
-// nameBit hashes a name to its bit in Head.seen.
-func nameBit(name []byte) uint64 { return 1 << (uint(11*len(name)+int(ends(name))) & 63) }
-
-// note takes in what a known field says. Repeats that could be read two ways are faults.
-func (h *Head) note(k Known, value []byte) Fault {
+// note records what the last field says. Repeats that could be read two ways are faults.
+func (h *Head) note(k Known) Fault {
+	i := len(h.Fields) - 1
 	again := h.first[k] != 0
 	if !again {
-		h.first[k] = uint16(len(h.Fields))
+		h.first[k] = uint16(i + 1)
 	}
 	switch k {
 	case Host:
@@ -267,6 +337,7 @@ func (h *Head) note(k Known, value []byte) Fault {
 			return BadHost
 		}
 	case ContentLength:
+		value := h.Value(i)
 		if again || len(value) == 0 || len(value) > 18 {
 			return BadLength
 		}
@@ -279,17 +350,21 @@ func (h *Head) note(k Known, value []byte) Fault {
 		}
 		h.Length = n
 	case TransferEncoding:
-		if again || !EqualFold(value, "chunked") {
+		if again || !EqualFold(h.Value(i), "chunked") {
 			return BadCoding
 		}
 		h.Chunked = true
 	case Connection:
-		return h.connection(value)
+		return h.connection(h.Value(i))
 	}
 	return None
 }
 
 func (h *Head) connection(value []byte) Fault {
+	if string(value) == "keep-alive" { // Most messages that have this field say only that.
+		h.KeepAlive = true
+		return None
+	}
 	for opt := range tokens(value) {
 		switch {
 		case !allOf(opt, isToken):
@@ -354,8 +429,7 @@ func tokens(list []byte) func(func([]byte) bool) {
 			} else {
 				t, list = list, nil
 			}
-			t = trimBlanks(t)
-			if len(t) > 0 && !yield(t) {
+			if start, end := trimBlanks(t, 0, len(t)); start < end && !yield(t[start:end]) {
 				return
 			}
 		}

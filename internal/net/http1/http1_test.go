@@ -236,7 +236,7 @@ func TestBodyLimit(t *testing.T) {
 
 func TestNextHereDoesNotRead(t *testing.T) {
 	rd := NewReader(strings.NewReader("3\r\nabc\r\n"))
-	b := Body{rd: &rd, lim: lim, kind: bodyChunked}
+	b := Body{rd: &rd, lim: lim, progress: progress{kind: bodyChunked}}
 	if _, err := b.NextHere(); err != ErrMore {
 		t.Fatalf("with nothing read: %v", err)
 	}
@@ -308,7 +308,7 @@ func TestChunkSizeRoundTrip(t *testing.T) {
 		if err := rd.Fill(); err != nil {
 			t.Fatal(err)
 		}
-		b := Body{rd: &rd, lim: lim, kind: bodyChunked}
+		b := Body{rd: &rd, lim: lim, progress: progress{kind: bodyChunked}}
 		if f := b.size(); f != None || b.left != int64(n) {
 			t.Errorf("%d: read back %d, %v", n, b.left, f)
 		}

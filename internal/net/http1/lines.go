@@ -10,4 +10,5 @@ func (h *Head) EndLines(b []byte) {
 		at += end + 2
 	}
 	h.Buf = b
+	h.absent = 0
 }

@@ -39,6 +39,9 @@ func (h *Head) Text(text string, i int) (name, value string) {
 	return text[f.name : f.name+uint32(f.nameLen)], text[f.value : f.value+f.valueLen]
 }
 
+// HasPlainNames returns true only if no field has Again or Underscore set.
+func (h *Head) HasPlainNames() bool { return h.plainNames }
+
 // First returns the index of the first field k, or -1.
 func (h *Head) First(k Known) int { return int(h.first[k]) - 1 }
 
@@ -52,8 +55,18 @@ func (h *Head) Get(k Known) ([]byte, bool) {
 
 // Next returns the index of the first field of that lower-case name from i on, or -1.
 func (h *Head) Next(name string, i int) int {
+	if h.absent&lengthBit(len(name)) != 0 {
+		return -1
+	}
+	return h.search(name, i)
+}
+
+func (h *Head) search(name string, i int) int {
 	for ; i < len(h.Fields); i++ {
-		if int(h.Fields[i].nameLen) == len(name) && EqualFold(h.Name(i), name) {
+		if int(h.Fields[i].nameLen) != len(name) {
+			continue
+		}
+		if has := h.Name(i); string(has) == name || EqualFold(has, name) { // HTTP/2 and many clients send lower case.
 			return i
 		}
 	}

@@ -111,7 +111,9 @@ func (x *Exchange) release() {
 	}
 	x.ch.rd.Unpin()
 	x.body.Release()
-	x.current, x.parsed.Buf, x.pending.Status = current{}, nil, 0
+	x.current = current{}
+	x.parsed.Buf = nil
+	x.pending.Status = 0
 	exchanges.Put(x)
 }
 

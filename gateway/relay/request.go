@@ -59,6 +59,8 @@ type Relay struct {
 	OnSent     func()      // optional; called once no attempt can need a large body again, so that it may call DropBody
 	Memory     budget.Hold // optional; the caller gives back what it has counted after Reset
 
+	Upload, Download pace.Body // cleared by their End
+
 	transfer
 	permit tunnel.Permit // held while a stream or tunnel runs
 	head   http1.Head    // being sent, in either direction
@@ -69,8 +71,7 @@ type Relay struct {
 // transfer is the part of a Relay that Reset clears.
 type transfer struct {
 	Outcome
-	Upload, Download pace.Body
-	Response         *http1.Head // of the last attempt, until it is delivered or discarded
+	Response *http1.Head // of the last attempt, until it is delivered or discarded
 
 	route    *Route
 	prepared bool
@@ -141,7 +142,8 @@ func (r *Relay) Reset(now mono.Time) {
 	if cap(r.kept)+cap(r.head.Buf) > 2*http1.LargeBuffer {
 		r.kept, r.head.Buf = nil, nil
 	}
-	r.transfer, r.Route = transfer{}, nil
+	r.transfer = transfer{}
+	r.Route = nil
 }
 
 // Prefetch prefetches what r and its client need to deliver a response.
@@ -464,11 +466,11 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 func (r *Relay) copyHead(dropped *transform.Fields, trailers bool) *http1.Head {
 	h, from := &r.head, r.Response
 	h.BeginResponse(from.Status, http1.View(from.Reason()))
-	for i := range from.Fields {
-		if f := &from.Fields[i]; (!f.Hop || trailers && f.Known == http1.Trailer) && f.Known != http1.ContentLength && !dropped.Drops(from.Name(i)) {
-			h.AddFrom(from, i)
-		}
-	}
+	h.AddSome(from, func(i int) bool {
+		f := &from.Fields[i]
+		isEndToEnd := !f.Hop || (trailers && f.Known == http1.Trailer)
+		return isEndToEnd && f.Known != http1.ContentLength && (len(dropped.Drop) == 0 || !dropped.Drops(from.Name(i)))
+	})
 	return h
 }
 

@@ -3,7 +3,6 @@
 package transform
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -170,6 +169,8 @@ func (f *Fields) Drops(name []byte) bool {
 	return false
 }
 
+func (f *Fields) dropsField(h *http1.Head, i int) bool { return len(f.Drop) > 0 && f.Drops(h.Name(i)) }
+
 func (f *Fields) adds(name string) bool {
 	return slices.ContainsFunc(f.add, func(h field) bool { return http1.EqualFold(h.name, name) })
 }
@@ -209,6 +210,17 @@ func (o *Outgoing) SentMethod() string {
 	return o.Request.Method()
 }
 
+// sentHost returns the Host that the endpoint gets.
+func (o *Outgoing) sentHost() string {
+	switch {
+	case o.Route.conf.Rewrite.Host != "":
+		return o.Route.conf.Rewrite.Host
+	case o.Request.Authority != "":
+		return o.Request.Authority
+	}
+	return socket.Authority(o.Visit.Endpoint)
+}
+
 // AppendPath appends the path that the endpoint gets.
 func (o *Outgoing) AppendPath(b []byte) []byte {
 	r := o.Request
@@ -230,14 +242,10 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	} else if r.HasQuery {
 		b = append(append(b, '?'), r.RawQuery...)
 	}
-	h.EndTarget(b, cmp.Or(t.conf.Rewrite.Host, r.Authority, socket.Authority(o.Visit.Endpoint)))
+	h.EndTarget(b, o.sentHost())
 
 	// The client's fields.
-	for i := range in.Fields {
-		if o.Forwards(i) && !without.Drops(in.Name(i)) {
-			h.AddFrom(in, i)
-		}
-	}
+	h.AddSome(in, func(i int) bool { return o.Forwards(i) && !without.dropsField(in, i) })
 
 	// What the gateway vouches for. A trusted proxy's word stands.
 	if !t.unwanted[forwardedFor] {
@@ -362,7 +370,7 @@ func (o *Outgoing) Forwards(i int) bool {
 	if o.Route.guardsCaller && o.withholds(r.Head.Name(i)) {
 		return false
 	}
-	return !replaced && !r.Deceives(i) && !o.Route.Request.Drops(r.Head.Name(i))
+	return !replaced && !r.Deceives(i) && !o.Route.Request.dropsField(r.Head, i)
 }
 
 // Method returns the client's method. With FieldValue it implements cache.Request.

@@ -192,5 +192,6 @@ func (b *Bill) Reset() {
 	b.local.Reset()
 	b.summary = b.summary[:0]
 	clear(b.uses)
-	b.uses, b.charged = b.uses[:0], charged{}
+	b.uses = b.uses[:0]
+	b.charged = charged{}
 }

@@ -29,9 +29,17 @@ type decision struct {
 }
 
 // admit is the part of Charge that changes the counts.
-func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict {
+func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verdict) {
 	// Plan a step for each policy that applies.
-	if v := b.planRequest(route, r); v.Refuses() || len(b.uses) == 0 {
+	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
+	b.FindPayer()
+	if r.ModelCall != nil {
+		if v = b.planModelCall(route, r); v.Refuses() {
+			return v
+		}
+	}
+	b.planSteps(route, r)
+	if len(b.uses) == 0 {
 		return v
 	}
 
@@ -55,7 +63,10 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
-		v := b.refusalWithShortfall(refused, &ds[refused])
+		v = b.refusal(refused, ds[refused].Retry)
+		if b.uses[refused].n != 1 || r.Body != nil {
+			b.noteShortfall(&v, refused, &ds[refused])
+		}
 		v.Retry = b.longestRetry(ds, refused, true)
 		return v
 	}
@@ -63,25 +74,25 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 		b.reserve(r.Caller.Customer)
 	}
 	b.reportCharges(r, r.Arrived())
-	return verdict.Verdict{}
+	return v
 }
 
-// planRequest finds r's uses and plans their steps. It refuses a model call that has no price.
-func (b *Bill) planRequest(route *Route, r *request.Request) verdict.Verdict {
-	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
-	b.FindPayer()
-	if r.ModelCall != nil {
-		if v := refuseUnpriced(b.uses, r); v.Refuses() {
-			b.uses = b.uses[:0]
-			return v
-		}
-		if b.meter != nil {
-			b.meterTokens(r, b.uses)
-			b.tokens.PricesCacheWrites = route.set.pricesCacheWrites
-		}
+// planModelCall refuses a call that has no price, and otherwise has its tokens recorded.
+func (b *Bill) planModelCall(route *Route, r *request.Request) verdict.Verdict {
+	v := refuseUnpriced(b.uses, r)
+	if v.Refuses() {
+		b.uses = b.uses[:0]
+	} else if b.meter != nil {
+		b.meterTokens(r, b.uses)
+		b.tokens.PricesCacheWrites = route.set.pricesCacheWrites
 	}
+	return v
+}
+
+// planSteps plans a step for each use, and notes what they need of the response.
+func (b *Bill) planSteps(route *Route, r *request.Request) {
 	if len(b.uses) == 0 && !b.correctable {
-		return verdict.Verdict{}
+		return
 	}
 	b.set, b.req = route.set, r
 	b.expectResponse(r)
@@ -92,7 +103,6 @@ func (b *Bill) planRequest(route *Route, r *request.Request) verdict.Verdict {
 	if b.usesStore() {
 		r.TimeStages()
 	}
-	return verdict.Verdict{}
 }
 
 // batchCall is one call of a batch, with what it costs by itself.
@@ -204,7 +214,7 @@ func (b *Bill) takeSteps(now mono.Time) int {
 	if b.usesStore() {
 		refused = b.remote.take(b, refused, now)
 	}
-	if refused >= 0 && b.uses[refused].lostToProbes(b.decisions()[refused]) {
+	if b.probes && refused >= 0 && b.uses[refused].lostToProbes(b.decisions()[refused]) {
 		b.uses[refused].probes = false
 		b.planAgain()
 		return b.takeSteps(mono.Now())

@@ -31,37 +31,15 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 		return
 	}
 	if b.set.conf.Headers.RateLimit != "off" {
-		shown := append(make([]int, 0, maxShown), tight)
-		buf := append(h.Open("RateLimit-Policy"), b.uses[tight].v.field...)
-		for i := range ds {
-			if i == tight || b.uses[i].v.soft || ds[i].Left == notAsked {
-				continue
-			}
-			same := -1
-			if b.calls != nil { // of a batch's keys at one policy, the tightest is shown
-				same = slices.IndexFunc(shown, func(j int) bool { return b.uses[j].p == b.uses[i].p })
-			}
-			if same < 0 && len(shown) < maxShown {
-				shown = append(shown, i)
-			} else if same > 0 && ds[i].Left < ds[shown[same]].Left {
-				shown[same] = i
-			}
+		merges := limitfields.HasLists(h)
+		shown := []int{tight}
+		if len(ds) > 1 {
+			shown = b.appendShown(append(make([]int, 0, maxShown), tight), ds)
 		}
-		for _, i := range shown[1:] {
-			buf = append(append(buf, ", "...), b.uses[i].v.field...)
+		b.addLists(h, ds, shown)
+		if merges {
+			limitfields.MergeLists(h, b.uses[tight].requestsLeft(&ds[tight]))
 		}
-		h.End(buf)
-		buf = h.Open("RateLimit")
-		for _, i := range shown {
-			buf = append(append(buf, b.uses[i].v.text.Quoted...), ";r="...)
-			buf = strconv.AppendInt(buf, min(ds[i].Left, maxInteger), 10)
-			if t := resetSeconds(&ds[i]); t >= 0 && b.uses[i].p.Window.Renews() {
-				buf = strconv.AppendInt(append(buf, ";t="...), t, 10)
-			}
-			buf = append(buf, ", "...)
-		}
-		h.End(buf[:len(buf)-len(", ")])
-		limitfields.MergeLists(h, b.uses[tight].requestsLeft(&ds[tight]))
 	}
 	if conf := &b.set.conf.Headers; conf.Legacy {
 		u, d := &b.uses[tight], &ds[tight]
@@ -72,6 +50,50 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 		}
 		legacy.AddTo(h)
 	}
+}
+
+// appendShown appends the other uses that the RateLimit fields show. shown has the tightest.
+func (b *Bill) appendShown(shown []int, ds []limiter.Decision) []int {
+	for i := range ds {
+		if i == shown[0] || b.uses[i].v.soft || ds[i].Left == notAsked {
+			continue
+		}
+		same := -1
+		if b.calls != nil { // of a batch's keys at one policy, the tightest is shown
+			same = slices.IndexFunc(shown, func(j int) bool { return b.uses[j].p == b.uses[i].p })
+		}
+		if same < 0 && len(shown) < maxShown {
+			shown = append(shown, i)
+		} else if same > 0 && ds[i].Left < ds[shown[same]].Left {
+			shown[same] = i
+		}
+	}
+	return shown
+}
+
+// addLists adds RateLimit-Policy and RateLimit, with a member for each of the shown uses.
+func (b *Bill) addLists(h *http1.Head, ds []limiter.Decision, shown []int) {
+	buf := append(h.Open("RateLimit-Policy"), b.uses[shown[0]].v.field...)
+	for _, i := range shown[1:] {
+		buf = append(append(buf, ", "...), b.uses[i].v.field...)
+	}
+	h.End(buf)
+
+	buf = b.uses[shown[0]].appendState(h.Open("RateLimit"), &ds[shown[0]])
+	for _, i := range shown[1:] {
+		buf = b.uses[i].appendState(append(buf, ", "...), &ds[i])
+	}
+	h.End(buf)
+}
+
+// appendState appends u's member of RateLimit.
+func (u *use) appendState(buf []byte, d *limiter.Decision) []byte {
+	buf = append(append(buf, u.v.text.Quoted...), ";r="...)
+	buf = strconv.AppendInt(buf, min(d.Left, maxInteger), 10)
+	if t := resetSeconds(d); t >= 0 && u.p.Window.Renews() {
+		buf = strconv.AppendInt(append(buf, ";t="...), t, 10)
+	}
+	return buf
 }
 
 // tightest returns the enforced policy that has refused the request, or else the first that would refuse more requests like it.
@@ -179,6 +201,9 @@ func (b *Bill) firstOver(i int, d limiter.Decision) bool {
 // AppendViolated appends the members of a JSON array: the name of first, then the other policies that would have refused too.
 func (b *Bill) AppendViolated(buf []byte, first *verdict.Limit) []byte {
 	buf = append(buf, first.Quoted...)
+	if len(b.uses) == 1 && &b.uses[0].v.text == first {
+		return buf
+	}
 	for i, d := range b.decisions() {
 		if u := &b.uses[i]; b.firstOver(i, d) && !u.v.soft && u.p.Name != first.Policy {
 			buf = append(append(buf, ','), u.v.text.Quoted...)

@@ -205,8 +205,8 @@ func (s *selection) completeLoosely(uses []use, r *request.Request) []use {
 
 // complete adds the ancestors of the uses, sorts all of them, and gives them the caller's numbers.
 func (s *Set) complete(uses []use, r *request.Request) []use {
-	for _, found := range uses {
-		for p := found.p.parent; p != nil && p.indexIn(uses) < 0; p = p.parent {
+	for i := range uses {
+		for p := uses[i].p.parent; p != nil && p.indexIn(uses) < 0; p = p.parent {
 			if !p.off {
 				uses = p.apply(uses, r, nil)
 			}
@@ -218,7 +218,9 @@ func (s *Set) complete(uses []use, r *request.Request) []use {
 			break
 		}
 	}
-	s.entitle(uses, r)
+	if r.Caller.Plan != "" || r.Caller.Customer != nil {
+		s.entitle(uses, r)
+	}
 	return uses
 }
 

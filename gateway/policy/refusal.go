@@ -26,18 +26,18 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 	return v
 }
 
-// refusalWithShortfall is refusal for a request. It also sets b.Shortfall.
-func (b *Bill) refusalWithShortfall(i int, d *limiter.Decision) verdict.Verdict {
-	v := b.refusal(i, d.Retry)
-	if u := &b.uses[i]; v.Limit == &u.v.text { // A penalty or an outage refuses any cost.
-		currency := chargedQuote(u.p.Policy, b.req).Currency()
-		b.Shortfall = u.shortfall(d, currency, b.set.customerDim)
-		if b.Shortfall.Cause != 0 {
-			b.Shortfall.MaxTokensField, b.Shortfall.MaxTokens = b.fittingOutput(i)
-		}
-		v.Limit = u.v.textIn(currency)
+// noteShortfall sets b.Shortfall for the refusal v of use i, and states v's limit in the currency of the cost.
+func (b *Bill) noteShortfall(v *verdict.Verdict, i int, d *limiter.Decision) {
+	u := &b.uses[i]
+	if v.Limit != &u.v.text { // A penalty or an outage refuses any cost.
+		return
 	}
-	return v
+	currency := chargedQuote(u.p.Policy, b.req).Currency()
+	b.Shortfall = u.shortfall(d, currency, b.set.customerDim)
+	if b.Shortfall.Cause != 0 {
+		b.Shortfall.MaxTokensField, b.Shortfall.MaxTokens = b.fittingOutput(i)
+	}
+	v.Limit = u.v.textIn(currency)
 }
 
 // shortfall describes the decision d, which has refused u. It is empty if costs don't matter to u's limit.

@@ -12,11 +12,12 @@ import (
 // mayQueue says that the request would wait at a policy with action: queue.
 func (b *Bill) longestRetry(ds []limiter.Decision, refused int, mayQueue bool) time.Duration {
 	longest := ds[refused].Retry
-	for i, d := range ds {
+	for i := range ds {
 		u := &b.uses[i]
 		if i == refused || u.v.soft {
 			continue
 		}
+		d := ds[i]
 		if d.Left == notAsked {
 			d = b.knownDecision(u)
 		}

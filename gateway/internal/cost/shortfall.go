@@ -33,6 +33,9 @@ const (
 
 // AppendText appends "; " and a clause for people, which needs no escaping in JSON.
 func (s *Shortfall) AppendText(b []byte) []byte {
+	if s.Cause == 0 {
+		return b
+	}
 	b = s.appendCause(b)
 	if s.MaxTokens == 0 {
 		return b
@@ -43,8 +46,6 @@ func (s *Shortfall) AppendText(b []byte) []byte {
 
 func (s *Shortfall) appendCause(b []byte) []byte {
 	switch {
-	case s.Cause == 0:
-		return b
 	case s.Cost == 0:
 		b = append(b, "; this request is charged afterwards"...)
 	case s.IsEstimate:

@@ -108,28 +108,18 @@ func convertReset(reset float64, unix bool, now time.Time) int64 {
 	return max(0, seconds-now.Unix())
 }
 
+// HasLists reports whether h has a RateLimit-Policy or a RateLimit header.
+func HasLists(h *http1.Head) bool {
+	return h.Next("ratelimit", 0) >= 0 || h.Next("ratelimit-policy", 0) >= 0
+}
+
 // MergeLists leaves one RateLimit-Policy and one RateLimit header in h, whose last two fields are the gateway's. Both headers are
 // lists, so the application's policies stay in them. They come first if the first of them has fewer than requests left.
 func MergeLists(h *http1.Head, requests int64) {
-	if !hasListBefore(h, len(h.Fields)-2) {
-		return
-	}
 	policies, states := take(h, "ratelimit-policy"), take(h, "ratelimit")
 	ownLast := len(states) > 1 && hasFewer(states[0], requests)
 	h.Add("RateLimit-Policy", join(policies, ownLast))
 	h.Add("RateLimit", join(states, ownLast))
-}
-
-func hasListBefore(h *http1.Head, end int) bool {
-	for i := range end {
-		switch name := h.Name(i); len(name) {
-		case len("ratelimit"), len("ratelimit-policy"):
-			if http1.EqualFold(name, "ratelimit-policy"[:len(name)]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // join makes one list of the values of a header. The last value is the gateway's.

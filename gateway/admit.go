@@ -33,7 +33,7 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 // admitToRoute is the first part of Admit, which finds the route and never waits.
 func (s *Snapshot) admitToRoute(r *request.Request, by auth.Entrance, a *Admission) verdict.Verdict {
 	v := s.match(r, by, &a.Match)
-	if v.Close {
+	if v.Close || (s.Blocks.IsEmpty() && !a.hasRanges()) {
 		return v
 	}
 
@@ -49,14 +49,20 @@ func (s *Snapshot) admitAtRoute(r *request.Request, by auth.Entrance, a *Admissi
 	if a.Preflight && !by.Decides {
 		return v
 	}
-	if v = s.identify(r, by, a); v.Refuses() {
-		return v
+	a.Identified = a.Route.Auth == nil && a.guards == nil
+	if !a.Identified {
+		if v = s.identify(r, by, a); v.Refuses() {
+			return v
+		}
 	}
-	if v = s.authorize(r, a); v.Refuses() {
+	if v = s.authorize(r, a); v.Refuses() || a.doubts == nil {
 		return v
 	}
 	return s.resolveDoubts(r, &a.Match, nil)
 }
+
+// hasRanges reports whether an address list may apply.
+func (m *Match) hasRanges() bool { return m.guards != nil || (m.Route != nil && m.Route.ranges != nil) }
 
 // admitAddress applies the routes' ranges, and the blocks of addresses.
 func (s *Snapshot) admitAddress(r *request.Request, a *Admission) (v verdict.Verdict) {
@@ -103,11 +109,17 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 
 // authorize applies what follows from the caller: its blocks, its token and its plan. The request need not have a route.
 func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdict) {
-	if v, a.Block = s.admitPaths(r, &a.Match); v.Refuses() || a.Preflight {
+	a.Block = nil
+	if a.paths != nil || !s.Blocks.IsEmpty() {
+		v, a.Block = s.admitPaths(r, &a.Match)
+	}
+	if a.Block != nil || a.Preflight {
 		return v
 	}
-	if v, a.Block = s.admitSpareName(r); v.Refuses() {
-		return v
+	if r.Credentials.SpareName != "" {
+		if v, a.Block = s.admitSpareName(r); v.Refuses() {
+			return v
+		}
 	}
 	if r.ContradictsKey() {
 		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the customer in the request does not match the API key's customer"}
@@ -123,6 +135,9 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 		r.LatencyTarget = route.Conf.LatencyTarget
 		r.Targets = route.targetRecord
 	}
+	if r.Caller.Plan == "" {
+		return verdict.Verdict{}
+	}
 	for _, other := range a.others() {
 		if v = s.applyPlan(r, other); v.Refuses() {
 			return v
@@ -133,9 +148,6 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 
 // admitSpareName applies the blocks of the customer that a token beside the proof names. The endpoint may take the request for theirs.
 func (s *Snapshot) admitSpareName(r *request.Request) (verdict.Verdict, *blocklist.Block) {
-	if r.Credentials.SpareName == "" {
-		return verdict.Verdict{}, nil
-	}
 	caller := r.Caller
 	r.SetCaller(request.Caller{Name: r.Credentials.SpareName, Proof: request.ByToken})
 	v, block := s.AdmitCaller(r)

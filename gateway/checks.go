@@ -360,7 +360,9 @@ func headersOnlyProve(c *config.Config) bool {
 func (c *check) admitBody(r *request.Request) verdict.Verdict {
 	s, q := c.snapshot, c.question
 	if r.NormalPath == "" { // Without an endpoint, no route was looked for.
-		c.noteDoubts(r)
+		if all := r.Rules.Doubts(r); all != nil {
+			c.keepDoubts(all)
+		}
 	}
 	if v := s.resolveDoubts(r, &c.Match, q); v.Refuses() {
 		return v

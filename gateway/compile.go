@@ -191,6 +191,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 		r.FallsBack[reason] = slices.Contains(c.Fallback.On, reason.String()) || reason == verdict.UpstreamTimeout && slices.Contains(c.Fallback.On, "timeout")
 	}
 	r.account = g.firstAccount(r)
+	r.changesAccount = slices.ContainsFunc(r.cells[1:], func(c poolCell) bool { return c.account != r.account })
 	r.fallsBackOnPause = slices.Contains(c.Fallback.On, verdict.Paused.String())
 	mayPause := slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool != nil && t.Pool.Pauses() })
 	r.mayRecharge = mayPause || (r.fallback != nil && r.fallback.Pauses())

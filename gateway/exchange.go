@@ -44,8 +44,8 @@ type exchange struct {
 	head http1.Head // of a response of the gateway's own
 	body []byte
 
-	json    *request.Body // nil until a route reads a body
-	refusal *refusalStart // nil until a limit refuses a request
+	json    *request.Body    // nil until a route reads a body
+	refusal *preparedRefusal // nil until a limit refuses a request
 
 	// Of listeners that decide; nil until they are needed.
 	described *described
@@ -123,19 +123,18 @@ func (x *exchange) read() (v verdict.Verdict) {
 	switch {
 	case x.client.Malformed:
 	case x.forwardAuth:
-		v = x.rebuildRequest()
+		if v = x.rebuildRequest(); v.Refuses() {
+			return v // The proxy's own request is in order, so its connection stays open.
+		}
 	case x.client.Listener.Decide == config.DecideRLS:
 		v = x.readCall()
 	default:
 		v = x.request.ReadTarget()
 	}
-	if v.Refuses() && x.forwardAuth { // the proxy's own request is in order
-		return v
-	}
-	if !v.Refuses() {
+	if v.Reason == verdict.Pass {
 		v = x.client.Refusal
 	}
-	v.Close = v.Refuses()
+	v.Close = v.Reason != verdict.Pass
 	return v
 }
 
@@ -143,7 +142,10 @@ func (x *exchange) read() (v verdict.Verdict) {
 func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 	v := x.snapshot.admitToRoute(&x.request, by, &x.Admission)
 	if !v.Refuses() {
-		v = x.claimAtRoute()
+		x.claim.Open(x.Route.account, budget.Forced) // before the first wait, which may be for an auth service
+		if !x.client.Done() {
+			v = x.claimUpload()
+		}
 	}
 	if !v.Refuses() {
 		v = x.snapshot.admitAtRoute(&x.request, by, &x.Admission)

@@ -12,6 +12,9 @@ import (
 // has made good.
 func (x *exchange) failure() (cause telemetry.Failure, failed bool) {
 	out := &x.relay.Outcome
+	if out.Reason == verdict.Limited {
+		return 0, false
+	}
 	failed = out.Status >= http.StatusInternalServerError || out.Code.ServerError() || out.WebCode.ServerError()
 	if out.Reason == verdict.Pass {
 		return telemetry.ErrorResponse, failed && (x.visit.Sent || x.fromCache)

@@ -68,28 +68,27 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	if !m.Preflight {
 		slashed = s.findRoute(r, by, "", m)
 	}
-	var irregular verdict.Verdict
 	if r.Irregular != nil { // This comes before the route is set, because dimensions are remembered from then on.
-		irregular = s.judgeIrregularPath(r, by, m)
+		v = s.judgeIrregularPath(r, by, m)
 	}
 	isForwarded := m.Route != nil && m.Route.Targets != nil && !m.Preflight
 	if slashed && isForwarded && s.Conf.HasGeneratedRoutes {
-		irregular = s.guardEncodedSlash(r, m)
+		v = s.guardEncodedSlash(r, m)
 	}
-	m.refusesPath = irregular.Refuses()
+	m.refusesPath = v.Refuses()
 	if m.Route != nil {
 		m.addBorrowedGuards(m.Route)
 		r.Route = m.Route.Conf.Name
 	}
 	if m.refusesPath {
-		return irregular
+		return v
 	}
 	if m.Preflight {
 		v = m.Route.Transform.CORS.JudgePreflight(r)
-	} else {
-		v = m.noteDoubts(r)
+	} else if all := r.Rules.Doubts(r); all != nil {
+		v = m.keepDoubts(all)
 	}
-	if !v.Refuses() && m.respelling != nil {
+	if m.respelling != nil && !v.Refuses() {
 		v = m.respelling.apply(r, m.Route.Conf)
 	}
 	if s.router.HasInternalPaths() {
@@ -139,12 +138,8 @@ func (s *Snapshot) internalOwner(r *request.Request, m *Match) int {
 	return -1
 }
 
-// noteDoubts keeps the request's ambiguous parts for resolveDoubts. It refuses at once if the choice of a route depends on one.
-func (m *Match) noteDoubts(r *request.Request) verdict.Verdict {
-	all := r.Rules.Doubts(r)
-	if all == nil {
-		return verdict.Verdict{}
-	}
+// keepDoubts keeps a request's ambiguous parts for resolveDoubts. It refuses at once if the choice of a route depends on one.
+func (m *Match) keepDoubts(all []request.Doubt) verdict.Verdict {
 	m.doubts = new(all)
 	return doubts.RefuseRouting(all)
 }

@@ -69,11 +69,9 @@ func (x *exchange) closeClaim() {
 	x.claim.Close()
 }
 
-// claimAtRoute counts the memory of a request that has found its route. That comes before its first wait, which may be
-// for an auth service.
-func (x *exchange) claimAtRoute() verdict.Verdict {
-	x.claim.Open(x.Route.account, budget.Forced)
-	if x.client.Done() || x.Route.Targets == nil || x.forwardAuth {
+// claimUpload counts the memory for the body of a request that has found its route.
+func (x *exchange) claimUpload() verdict.Verdict {
+	if x.Route.Targets == nil || x.forwardAuth {
 		return verdict.Verdict{}
 	}
 	return x.relay.HoldUpload(x.Route.priority > request.Normal)
@@ -82,8 +80,7 @@ func (x *exchange) claimAtRoute() verdict.Verdict {
 // claimAtTarget is claimAtPool before the waits for a pause and at the limits. Otherwise the bodies that wait for one pool
 // of a split would fill the account that all its pools begin in.
 func (x *exchange) claimAtTarget() verdict.Verdict {
-	r := x.Route
-	if x.request.Bodiless || len(r.Targets) < 2 || r.FallsBack[verdict.QueueFull] {
+	if x.request.Bodiless || x.Route.FallsBack[verdict.QueueFull] {
 		return verdict.Verdict{}
 	}
 	return x.claimAtPool(x.target().Pool)
@@ -91,9 +88,6 @@ func (x *exchange) claimAtTarget() verdict.Verdict {
 
 // claimAtPool moves the request's memory to the account of the pool that it is about to wait for.
 func (x *exchange) claimAtPool(p *pool.Pool) verdict.Verdict {
-	if len(x.Route.cells) == 2 && x.Route.cells[1].account == x.Route.account { // The request began in its only pool's account.
-		return verdict.Verdict{}
-	}
 	need := budget.Normal
 	if length := x.request.Head.Length; (0 <= length && length <= relay.SmallBody) || x.request.Priority > request.Normal {
 		need = budget.Urgent
@@ -107,12 +101,11 @@ func (x *exchange) claimAtPool(p *pool.Pool) verdict.Verdict {
 }
 
 // nameShortage corrects a refusal that names node.json_memory, if the whole budget was short instead.
-func (x *exchange) nameShortage(v verdict.Verdict) verdict.Verdict {
+func (x *exchange) nameShortage(v *verdict.Verdict) {
 	if v.Cause == verdict.ShortOfJSONMemory && x.claim.HitOverallLimit() {
 		v.Cause = verdict.ShortOfMemory
 		v.Detail = verdict.NoMemory.Detail
 	}
-	return v
 }
 
 // holdForMirror counts a copy of a large body in the mirror pool's account, so that a hung mirror refuses no client.

@@ -202,7 +202,7 @@ func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork 
 	weight := 1
 	isOneClient := r.ClaimedClient() == r.Client && !x.client.Malformed // See locate.
 	if isOneClient && (isPlainSuccess || cause.Kind == outcome.Refusal) {
-		weight = g.judge.Weigh(x.sampleKey(cause))
+		weight = g.judge.Weigh(x.sampleKey(cause.Kind))
 	}
 	if weight > 0 {
 		g.showJudge(x, cause, showsWork, weight)
@@ -223,7 +223,7 @@ func (x *exchange) countUnserved(result outcome.Outcome) {
 
 // sampleKey is a hash of the client and the route. Each status of a refusal has its own, so that the other requests
 // of a flooding client all count.
-func (x *exchange) sampleKey(cause outcome.Cause) uint32 {
+func (x *exchange) sampleKey(kind outcome.Kind) uint32 {
 	key := outcome.AddressID(x.request.Client)
 	if x.Route != nil {
 		key ^= x.Route.nameHash
@@ -231,7 +231,7 @@ func (x *exchange) sampleKey(cause outcome.Cause) uint32 {
 	if name := x.request.Caller.Name; name != "" {
 		key ^= outcome.NameID(name)
 	}
-	if cause.Kind == outcome.Refusal {
+	if kind == outcome.Refusal {
 		const odd = 0x9e3779b1
 		return key ^ uint32(1+x.relay.Outcome.Status)*odd
 	}

@@ -126,14 +126,14 @@ func TestRefusalsAreSampledApartFromSuccesses(t *testing.T) {
 	const requests = 100_000
 	events, sum := 0, 0
 	for range requests {
-		weight := judge.Weigh(x.sampleKey(cause))
+		weight := judge.Weigh(x.sampleKey(cause.Kind))
 		sum += weight
 		events += min(1, weight)
 	}
 	if events > requests/10 || sum < requests*9/10 || sum > requests*11/10 {
 		t.Errorf("%d refusals became %d events that stand for %d, want few events that stand for about all", requests, events, sum)
 	}
-	if weight := judge.Weigh(x.sampleKey(outcome.Cause{})); weight != 1 {
+	if weight := judge.Weigh(x.sampleKey(0)); weight != 1 {
 		t.Errorf("the client's first served request has the weight %d, want 1", weight)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 
 	"weir/config"
-	"weir/gateway/verdict"
 	"weir/internal/net/http1"
 )
 
@@ -13,14 +12,14 @@ import (
 const maxBodyField = 2 << 10
 
 // ownRefusal returns the route's wording of a refusal, or nil. nginx can only pass on short JSON.
-func (x *exchange) ownRefusal(v verdict.Verdict) *config.Respond {
+func (x *exchange) ownRefusal(status int) *config.Respond {
 	if x.Route == nil {
 		return nil
 	}
 	for i := range x.Route.Conf.Refusals {
 		own := &x.Route.Conf.Refusals[i]
 		canSend := !x.forNginx() || len(own.Body) <= maxBodyField && json.Valid([]byte(own.Body))
-		if own.Status == v.HTTPStatus() && canSend {
+		if own.Status == status && canSend {
 			return own
 		}
 	}

@@ -50,7 +50,8 @@ func (g *Gateway) handle(c *client.Exchange) {
 		if v.Reason == verdict.ClientGone || (v.Reason == verdict.UpstreamTimeout && x.visit.ByClient) {
 			x.bill.GaveUp()
 		}
-		x.refuse(x.nameShortage(v))
+		x.nameShortage(&v)
+		x.refuse(v)
 		x.abandoned = v.Reason == verdict.ClientGone
 		x.timeRefusal(v.Reason)
 	}
@@ -93,11 +94,15 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			return x.reply(x.begin(http.StatusOK), proof)
 		}
 	}
-	if v = x.snapshot.AdmitAtListener(req, listener.Name); v.Refuses() {
-		return v
+	if x.snapshot.listenerRanges != nil {
+		if v = x.snapshot.AdmitAtListener(req, listener.Name); v.Refuses() {
+			return v
+		}
 	}
-	if v = listener.AdmitHost(req.Conn.ServerName, req.Host()); v.Refuses() {
-		return v
+	if listener.VirtualHosts != nil {
+		if v = listener.AdmitHost(req.Conn.ServerName, req.Host()); v.Refuses() {
+			return v
+		}
 	}
 	if listener.RedirectHTTPS && cleartext && !req.HTTPS && !x.snapshot.admitsChallenge(req) {
 		return x.redirectToHTTPS()
@@ -123,11 +128,15 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			return v
 		}
 	}
-	if v = route.RequirePool(req); v.Refuses() {
-		return v
+	if route.choice != nil {
+		if v = route.RequirePool(req); v.Refuses() {
+			return v
+		}
 	}
-	if v = x.claimAtTarget(); v.Refuses() {
-		return v
+	if len(route.Targets) > 1 {
+		if v = x.claimAtTarget(); v.Refuses() {
+			return v
+		}
 	}
 
 	// Has the pool's server asked for a pause? The wait comes before the limits; see awaitPauseAndRecharge. (package pool)
@@ -142,7 +151,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 
 	// May the caller spend this? Every policy that applies is charged, or none. (package policy)
 	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
-		return x.fallBackIfLimited(v)
+		if route.FallsBack[verdict.Limited] {
+			return x.fallBackIfLimited(v)
+		}
+		return v
 	}
 
 	// A question about the caller's usage, a fixed response or a redirect ends here.
@@ -291,11 +303,15 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = visit.Enter(p, !x.fellBack); v.Refuses() {
 		return v
 	}
-	if v = p.Paused(); v.Refuses() {
-		return v
+	if p.Pauses() {
+		if v = p.Paused(); v.Refuses() {
+			return v
+		}
 	}
-	if v = x.claimAtPool(p); v.Refuses() {
-		return v
+	if route.changesAccount {
+		if v = x.claimAtPool(p); v.Refuses() {
+			return v
+		}
 	}
 	if x.request.Upgrade {
 		if v = visit.TakeSlot(); v.Refuses() {
@@ -317,8 +333,10 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	}
 
 	// Wait for bandwidth, then for a seat.
-	if v = x.awaitBandwidth(); v.Refuses() {
-		return v
+	if relay.Upload.Paced() {
+		if v = x.awaitBandwidth(); v.Refuses() {
+			return v
+		}
 	}
 	if v = visit.TakeSeat(); v.Refuses() {
 		return v
@@ -328,8 +346,10 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 			return v
 		}
 	}
-	if v = p.Paused(); v.Refuses() { // A pause may have begun during those waits.
-		return v
+	if p.Pauses() { // A pause may have begun during those waits.
+		if v = p.Paused(); v.Refuses() {
+			return v
+		}
 	}
 	if g.takesLastFiles(x) {
 		return verdict.NoFiles
@@ -477,10 +497,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 
 	// Metrics.
-	metrics, failed := cmp.Or(x.metrics, x.snapshot.noRoute), out.Reason != verdict.Pass
-	if x.Route != nil {
-		metrics = x.Route.Metrics
-	}
+	metrics, failed := x.routeMetrics(), out.Reason != verdict.Pass
 	out.BytesIn += x.client.BytesRead()
 	metrics.Observe(telemetry.MethodOf(req.Method()), out.Status, end.Sub(req.Start), out.BytesIn, out.BytesOut)
 	if x.abandoned {
@@ -523,6 +540,14 @@ func (g *Gateway) settle(x *exchange) {
 		x.call.reset()
 	}
 	x.progress = progress{}
+}
+
+// routeMetrics returns the metrics that count the request.
+func (x *exchange) routeMetrics() *telemetry.Route {
+	if x.Route != nil {
+		return x.Route.Metrics
+	}
+	return cmp.Or(x.metrics, x.snapshot.noRoute)
 }
 
 // record counts a request that has ended in the books.

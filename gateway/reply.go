@@ -69,8 +69,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	accept, _ := r.Known(http1.Accept)
 	asked, _ := r.Header("content-type")
 	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
-	own := x.ownRefusal(v)
-	page := x.errorPage(v.HTTPStatus())
+	status, retryAfter := v.HTTPStatus(), v.RetryAfter()
+	own := x.ownRefusal(status)
+	page := x.errorPage(status)
 	var fixedBody string
 	switch {
 	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
@@ -84,25 +85,26 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		x.addReason(h, v)
 		fixedBody = own.Body
 	case page != nil:
-		h = x.begin(v.HTTPStatus())
+		h = x.begin(status)
 		x.addReason(h, v)
 		fixedBody = addPage(h, page)
 	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
 		h, b = x.refuseInText(v)
 	case v.Reason == verdict.Limited && v.Limit != nil && !x.forNginx():
-		h, b = x.resumeProblem(&v)
-		b = x.endProblem(b, &v)
+		h, b = x.refuseAtLimit(&v, retryAfter)
 	default:
 		h, b = x.beginProblem(v)
-		b = x.endProblem(b, &v)
+		b = x.appendViolation(b, &v)
+		b = x.appendError(b, &v, retryAfter)
+		b = x.endProblem(b)
 		x.addBodyField(h, b)
 	}
 
 	x.relay.AddLimits(h)
-	if seconds := v.RetryAfter(); seconds > 0 {
-		h.AddInt("Retry-After", seconds)
+	if retryAfter > 0 {
+		h.AddInt("Retry-After", retryAfter)
 	}
-	if x.sleepsInVain(v) {
+	if x.sleepsInVain(&v) {
 		h.Add("X-Should-Retry", "false")
 	}
 	if v.Reason != verdict.Limited || r.Credentials.Challenge != nil {
@@ -200,40 +202,53 @@ func (x *exchange) beginProblem(v verdict.Verdict) (*http1.Head, []byte) {
 	return h, b
 }
 
-// resumeProblem is beginProblem for a limit. It renders nothing if the exchange has just refused another request for the same one.
-func (x *exchange) resumeProblem(v *verdict.Verdict) (*http1.Head, []byte) {
+// refuseAtLimit renders a limit's refusal by RFC 9457. In a flood, it reuses the parts that are the same for all clients.
+func (x *exchange) refuseAtLimit(v *verdict.Verdict, retryAfter int64) (*http1.Head, []byte) {
 	if x.refusal == nil {
-		x.refusal = new(refusalStart)
+		x.refusal = new(preparedRefusal)
 	}
+	p := x.refusal
 	kind := refusalKind{
-		limit:       v.Limit,
-		status:      v.Status,
-		showsReason: x.snapshot.Conf.Headers.Reason,
-		forModelAPI: x.isForModelAPI(),
-		dialect:     x.dialect(),
+		limit:        v.Limit,
+		status:       v.Status,
+		showsReason:  x.snapshot.Conf.Headers.Reason,
+		forModelAPI:  x.isForModelAPI(),
+		dialect:      x.dialect(),
+		hasShortfall: x.bill.Shortfall.Cause != 0,
 	}
 	now := x.request.Arrived().Add(x.bill.Waited())
-	if h := x.refusal.resume(kind, now); h != nil {
-		x.request.EnterNow(request.StageResponse)
-		x.status = h.Status
-		return h, append(x.body[:0], x.refusal.body...)
+	isOutdated := p.of != kind || now >= p.until
+	if isOutdated {
+		h, b := x.beginProblem(*v)
+		p.keep(kind, now, h, b)
 	}
-	h, b := x.beginProblem(*v)
-	x.refusal.keep(kind, now, h, b)
-	return h, b
+	if isOutdated || kind.hasShortfall || kind.dialect == modelapi.Gemini { // Gemini's error has the retry delay.
+		p.errorMember = x.appendError(p.errorMember[:0], v, retryAfter)
+	}
+
+	x.request.EnterNow(request.StageResponse)
+	h := p.resume()
+	x.status = h.Status
+	b := x.appendViolation(append(x.body[:0], p.body...), v)
+	return h, x.endProblem(append(b, p.errorMember...))
 }
 
-// endProblem completes the body with what differs from request to request.
-func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
-	if v.Limit != nil {
-		b = append(x.bill.Shortfall.AppendText(b), `","violated-policies":[`...)
-		b = append(x.bill.AppendViolated(b, v.Limit), ']')
-		b = x.bill.Shortfall.AppendMembers(b)
-		if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
-			b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
-		}
+// appendViolation ends the detail of a limit's refusal, and appends the members that differ from request to request.
+func (x *exchange) appendViolation(b []byte, v *verdict.Verdict) []byte {
+	if v.Limit == nil {
+		return b
 	}
-	b = x.appendError(b, v)
+	b = append(x.bill.Shortfall.AppendText(b), `","violated-policies":[`...)
+	b = append(x.bill.AppendViolated(b, v.Limit), ']')
+	b = x.bill.Shortfall.AppendMembers(b)
+	if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
+		b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
+	}
+	return b
+}
+
+// endProblem appends the last member.
+func (x *exchange) endProblem(b []byte) []byte {
 	b = append(b, `,"request_id":"`...)
 	b = append(b, x.request.ID()...)
 	return append(b, "\"}\n"...)
@@ -241,13 +256,13 @@ func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
 
 // appendError appends the member error, which is all that some SDKs of model APIs show of a refusal.
 // Stripe's SDK for Node takes a response without it for a success.
-func (x *exchange) appendError(b []byte, v *verdict.Verdict) []byte {
+func (x *exchange) appendError(b []byte, v *verdict.Verdict, retryAfter int64) []byte {
 	dialect := x.dialect()
 	if dialect == modelapi.Ollama {
 		return x.appendMessage(append(b, `,"error":`...), v)
 	}
 	b = x.appendMessage(append(b, `,"error":{"message":`...), v)
-	b = dialect.AppendMembers(b, modelapi.Refusal{Status: v.HTTPStatus(), Reason: v.Reason.String(), RetrySeconds: v.RetryAfter()})
+	b = dialect.AppendMembers(b, modelapi.Refusal{Status: v.HTTPStatus(), Reason: v.Reason.String(), RetrySeconds: retryAfter})
 	return append(b, '}')
 }
 
@@ -282,7 +297,7 @@ func appendAllowance(b []byte, l *verdict.Limit) []byte {
 
 // sleepsInVain reports whether the client is an SDK like OpenAI's or Anthropic's, and should not retry. Those sleep for all of
 // Retry-After within the call, even until next month.
-func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
+func (x *exchange) sleepsInVain(v *verdict.Verdict) bool {
 	isLong := v.Retry == limiter.Never || v.Retry != limiter.Unknown && v.Retry > time.Minute
 	isCertain := v.Reason == verdict.Limited || v.Reason == verdict.Paused || v.Reason == verdict.BreakerOpen
 	return isCertain && isLong && x.isModelSDK()

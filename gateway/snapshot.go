@@ -100,6 +100,7 @@ type Route struct {
 	picksFirst       bool // Some entry of the split has a fixed response or changes headers, so the cache depends on the pick.
 	mayRecharge      bool // One of its pools may pause; see awaitPauseAndRecharge.
 	fallsBackOnPause bool
+	changesAccount   bool                  // whether requests begin in another account than their pool's
 	onlyDecides      bool                  // it has no target
 	routing          *routing.Route        // This is the route's entry in the router.
 	limits           []int                 // See limitsByRoute.

@@ -131,9 +131,6 @@ func (x *exchange) isLongPoll() bool { return x.Route.Conf.Hold == "request" }
 
 // awaitBandwidth waits until a body that is whole in memory may be sent.
 func (x *exchange) awaitBandwidth() verdict.Verdict {
-	if !x.relay.Upload.Paced() {
-		return verdict.Verdict{}
-	}
 	began := mono.Now()
 	v := x.visit.Pace(&x.relay.Upload, x.relay.Unpaced())
 	x.pacedFor += mono.Now().Sub(began)

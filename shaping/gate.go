@@ -102,6 +102,9 @@ type Seat struct {
 	grantFacts
 }
 
+// Held reports whether s has been granted, and not yet given back.
+func (s *Seat) Held() bool { return s.gate != nil }
+
 // grantFacts says how a Seat was granted. It is a type of its own because the compiler keeps at most four fields in registers.
 type grantFacts struct {
 	crowd    int32 // see Observation.Crowd

@@ -20,6 +20,12 @@ func (v *Visit) returnPermit(now mono.Time) {
 	if v.seat == (shaping.Seat{}) {
 		return
 	}
+	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
+		p.gate.NoteLongWait(v.wasAbandoned(), now)
+	}
+	if !v.seat.Held() { // A stream gives its permit back before it ends.
+		return
+	}
 	r, head := &v.Result, v.waited()
 	o := shaping.Observation{Sample: v.sample(), RTT: head, Now: now, Held: now.Sub(v.Begun), Route: v.Route}
 	switch {
@@ -32,13 +38,8 @@ func (v *Visit) returnPermit(now mono.Time) {
 	if o.Sample == shaping.Success && r.isError() {
 		o.Route = overload.ErrorsOf(v.Route)
 	}
-	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
-		p.gate.NoteLongWait(v.wasAbandoned(), now)
-	}
-	before := v.seat
 	v.seat.LeaveWith(o, head)
-	wasHeld := v.seat != before // A stream has given its permit back before it ends.
-	if wasHeld && o.Sample == shaping.Success && !v.BodyStalled {
+	if o.Sample == shaping.Success && !v.BodyStalled {
 		v.Pool.demand.noteBody(now.Sub(v.HeadAt))
 	}
 }

@@ -204,7 +204,8 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 			return nil, v.Pool.missVerdict(miss, v.Begun)
 		}
 	}
-	v.lease, v.next = v.next, balancer.Lease{}
+	v.lease = v.next
+	v.next = balancer.Lease{}
 	e := v.lease.Endpoint()
 	v.tried.Add(e)
 	v.describe()
@@ -458,6 +459,9 @@ func (v *Visit) Restart(now mono.Time) {
 
 // Leave gives back all that the request still holds. The exported fields stay, for the log.
 func (v *Visit) Leave(now mono.Time) {
+	if v.Pool == nil {
+		return
+	}
 	v.preemption.End() // a panic may have ended the attempt
 	v.next.Done(now)
 	v.Release(now)

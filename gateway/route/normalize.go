@@ -80,8 +80,12 @@ func Normalize(dst, raw []byte) (path []byte, err error) {
 // normal reports whether raw, which begins with "/", is valid and its own normalised form.
 func normal(raw []byte) bool {
 	for i := 0; i < len(raw); i++ {
-		switch classes[raw[i]] {
-		case byteUnreserved, byteReserved:
+		class := classes[raw[i]]
+		if class == byteUnreserved {
+			continue
+		}
+		switch class {
+		case byteReserved:
 		case byteSlash:
 			if i+1 < len(raw) && (raw[i+1] == '/' || raw[i+1] == '.') && !plainSegment(raw[i+1:]) {
 				return false

@@ -134,10 +134,10 @@ var folds = sync.Pool{New: func() any { return new([]byte) }}
 
 func (t *Table) match(h Head, path string) int {
 	s := search{table: t, head: h, path: path, best: none}
-	host := strings.TrimSuffix(h.Host(), ".")
-	s.group(t.exact[host])
-	if len(t.wildcards) > 0 {
-		for i := 1; i < len(host); i++ {
+	if len(t.exact)+len(t.wildcards) > 0 {
+		host := strings.TrimSuffix(h.Host(), ".")
+		s.group(t.exact[host])
+		for i := 1; i < len(host) && len(t.wildcards) > 0; i++ {
 			if host[i] == '.' {
 				s.group(t.wildcards[host[i+1:]])
 			}
@@ -170,12 +170,14 @@ func (s *search) walk(n *node, rest string) {
 		s.list(n.below)
 		return
 	}
-	text, rest := cutSegment(rest)
-	if c := n.literals[text]; c != nil && c.first < s.best {
-		s.walk(c, rest)
-	}
-	if n.param != nil && text != "" && n.param.first < s.best {
-		s.walk(n.param, rest)
+	if len(n.literals) > 0 || n.param != nil {
+		text, rest := cutSegment(rest)
+		if c := n.literals[text]; c != nil && c.first < s.best {
+			s.walk(c, rest)
+		}
+		if n.param != nil && text != "" && n.param.first < s.best {
+			s.walk(n.param, rest)
+		}
 	}
 	s.list(n.below)
 }

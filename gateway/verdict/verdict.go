@@ -3,7 +3,6 @@
 package verdict
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -93,6 +92,7 @@ type Verdict struct {
 	Reason Reason
 	Cause  Cause         // finer reason, or 0
 	Close  bool          // the connection can't be used again
+	_      [5]byte       // padding; an array makes Go pass a verdict in memory, instead of spilling eight registers after each step
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused
@@ -130,7 +130,12 @@ func Bad(detail string) Verdict { return Verdict{Reason: BadRequest, Detail: det
 func (v Verdict) Refuses() bool { return v.Reason != Pass }
 
 // HTTPStatus returns the status of the refusal.
-func (v Verdict) HTTPStatus() int { return cmp.Or(v.Status, table[v.Reason].status) }
+func (v Verdict) HTTPStatus() int {
+	if v.Status != 0 {
+		return v.Status
+	}
+	return table[v.Reason].status
+}
 
 // GRPCStatus returns the status that a gRPC client gets instead.
 func (v Verdict) GRPCStatus() grpc.Code {

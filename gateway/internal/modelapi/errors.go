@@ -49,7 +49,7 @@ const SDKHeader = "x-stainless-retry-count"
 // Refusal is what an error tells a client.
 type Refusal struct {
 	Status       int
-	Reason       string // the gateway's own word for it
+	Reason       string // the gateway's own word for it, which needs no escaping
 	RetrySeconds int64  // 0 if unknown
 }
 
@@ -82,17 +82,22 @@ func namesOf(status int) errorNames {
 func (d Dialect) AppendMembers(b []byte, r Refusal) []byte {
 	names := namesOf(r.Status)
 	if d == Anthropic {
-		return strconv.AppendQuote(append(b, `,"type":`...), names.anthropic)
+		return appendMember(b, `,"type":"`, names.anthropic)
 	}
-	b = strconv.AppendQuote(append(b, `,"type":`...), r.Reason)
+	b = appendMember(b, `,"type":"`, r.Reason)
 	if d == OpenAI {
-		return strconv.AppendQuote(append(b, `,"param":null,"code":`...), cmp.Or(names.openAI, r.Reason))
+		return appendMember(b, `,"param":null,"code":"`, cmp.Or(names.openAI, r.Reason))
 	}
 	b = strconv.AppendInt(append(b, `,"code":`...), int64(r.Status), 10)
-	b = strconv.AppendQuote(append(b, `,"status":`...), names.gemini)
+	b = appendMember(b, `,"status":"`, names.gemini)
 	if r.RetrySeconds > 0 {
 		b = append(b, `,"details":[{"@type":"type.googleapis.com/google.rpc.RetryInfo","retryDelay":"`...)
 		b = append(strconv.AppendInt(b, r.RetrySeconds, 10), `s"}]`...)
 	}
 	return b
+}
+
+// appendMember appends a string member. start ends with the opening quote, and word needs no escaping.
+func appendMember(b []byte, start, word string) []byte {
+	return append(append(append(b, start...), word...), '"')
 }

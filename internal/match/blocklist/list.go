@@ -101,6 +101,9 @@ func (l *List) All() []*Block {
 	return nil
 }
 
+// IsEmpty reports whether nothing is blocked.
+func (l *List) IsEmpty() bool { return l.table.Load() == nil }
+
 // OfAddress returns the block of r's client address, or nil. It needs no proof of who calls.
 func (l *List) OfAddress(r *request.Request) *Block {
 	t := l.table.Load()

@@ -152,7 +152,7 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 test-console: deps-console console/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
 	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
-test-all: lint ## lint and all suites, with one summary; run it before a release
+test-all: lint bench-instructions ## lint, the count of instructions, and all suites with one summary; run it before a release
 	$(call suites,unit blackbox race-all engines long rehearsal install arm64 kubernetes controller gateway-api)
 
 fuzz: ### every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
@@ -212,7 +212,7 @@ fmt: ### gofmt every file
 deps: ### install what all tests, linters and benchmarks need (Debian or Ubuntu)
 	@$(DEPS) all
 
-deps-lint deps-bench deps-console:
+deps-lint deps-bench deps-console deps-instructions:
 	@$(DEPS) $(@:deps-%=%)
 
 clean: ## remove what was built

@@ -29,7 +29,7 @@ victoria-metrics        unpack  victoria-metrics              blackbox long
 prometheus-alertmanager unpack  prometheus-alertmanager       unit blackbox long
 prometheus              unpack  prometheus                    blackbox long
 promtool                unpack  prometheus,promtool           long
-nginx                   unpack  nginx                         blackbox engines long rehearsal install arm64 bench
+nginx                   unpack  nginx                         blackbox engines long rehearsal install arm64 bench instructions
 caddy                   unpack  caddy                         blackbox
 php                     unpack  php-cli                       long
 php-fpm                 unpack  php-fpm                       long
@@ -60,7 +60,8 @@ logrotate               install logrotate                     install
 pgrep                   install procps                        install
 qemu-aarch64            install qemu-user                     arm64
 nft                     install nftables                      kubernetes
-h2load                  install nghttp2-client                bench
+h2load                  install nghttp2-client                bench instructions
+valgrind                install valgrind                      instructions
 mypy                    install mypy                          lint
 pyflakes3               install pyflakes3                     lint
 shellcheck              install shellcheck                    lint

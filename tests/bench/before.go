@@ -40,6 +40,17 @@ func meetsGoal(name string, now, earlier []float64, goal float64) error {
 // earlierBinary returns the path of the binary that before stands for. A file is used as it is. A commit is built into the
 // repository's bin/, with its own profile and with the same compiler settings as `make optimized`.
 func earlierBinary(ctx context.Context, repo, before string) (string, error) {
+	return buildEarlier(ctx, repo, before, "packaging/cpu.pgo")
+}
+
+// earlierPlainBinary is earlierBinary with the compiler settings of `make build`.
+func earlierPlainBinary(ctx context.Context, repo, before string) (string, error) {
+	return buildEarlier(ctx, repo, before, noProfile)
+}
+
+const noProfile = "off"
+
+func buildEarlier(ctx context.Context, repo, before, profile string) (string, error) {
 	if info, err := os.Stat(before); err == nil && !info.IsDir() {
 		return filepath.Abs(before)
 	}
@@ -58,8 +69,7 @@ func earlierBinary(ctx context.Context, repo, before string) (string, error) {
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory is harmless
 
-	profile := "packaging/cpu.pgo"
-	if exec.CommandContext(ctx, "git", "-C", repo, "cat-file", "-e", commit+":"+profile).Run() != nil {
+	if profile != noProfile && exec.CommandContext(ctx, "git", "-C", repo, "cat-file", "-e", commit+":"+profile).Run() != nil {
 		profile = "auto" // Commits up to c18e349 have default.pgo.
 	}
 	fmt.Fprintln(os.Stderr, "building", binary)

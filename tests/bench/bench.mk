@@ -74,6 +74,10 @@ soak-fleet: ## all fleet tests at full length, with their figures; needs root (a
 soak-overload: ## priorities, fairness and bandwidth at full length, with their figures (about 6 min)
 	WEIR_OVERLOAD_FULL=1 $(GO) test ./tests -run '^Test(LongPermits(Critical|Spread|SlowAndFast)|Priorities|FairFlood|Bandwidth(Shared)?)$$' -count 1 -timeout 0 -v
 
+bench-instructions: deps-instructions $(if $(WEIR_BIN),,build) | bin/ ## instructions for each request, by package and function; fails if they are 2 % above the last release → bin/instructions.md (about 4 min)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) instructions -weir "$(or $(WEIR_BIN),bin/weir)" -before "$(or $(BEFORE),$(firstword $(RELEASES)))" -out bin/instructions.md $(BENCHFLAGS)
+
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → bin/control.md (about 4 min)
 	$(BENCH) control -out bin/control.md $(BENCHFLAGS)
 

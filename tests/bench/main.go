@@ -2,6 +2,7 @@
 //
 //	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
 //	bench cores   requests a second on 1, 2, 4 and more cores, beside nginx
+//	bench instructions  instructions for each request, by package and function, beside an earlier weir
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
 //	bench policies  CPU and memory for changes and checks, with 100 to 10,000 stored policies
 //	bench pgo     a CPU profile of weir under the loads of edge, for profile-guided optimisation
@@ -73,7 +74,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|cores|reload|policies|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
+var errUsage = errors.New("usage: bench edge|cores|instructions|reload|policies|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -104,8 +105,12 @@ func run(ctx context.Context, args []string) error {
 		opt.legs = slices.Insert(opt.legs, at+1, legTwin)
 	}
 	if opt.before != "" {
+		build := earlierBinary
+		if args[0] == "instructions" { // A profile inlines library code into weir's functions, and differs between releases.
+			build = earlierPlainBinary
+		}
 		var err error
-		if opt.before, err = earlierBinary(ctx, opt.repo, opt.before); err != nil {
+		if opt.before, err = build(ctx, opt.repo, opt.before); err != nil {
 			return err
 		}
 		opt.legs = slices.Insert(opt.legs, slices.Index(opt.legs, "weir")+1, legBefore)
@@ -115,6 +120,8 @@ func run(ctx context.Context, args []string) error {
 		return runEdge(ctx, opt)
 	case "cores":
 		return runCores(ctx, opt)
+	case "instructions":
+		return runInstructions(ctx, opt)
 	case "handshakes":
 		if len(opt.targets) != 1 {
 			return errUsage

@@ -49,8 +49,9 @@ func (s *Snapshot) admitAtRoute(r *request.Request, by auth.Entrance, a *Admissi
 	if a.Preflight && !by.Decides {
 		return v
 	}
-	a.Identified = a.Route.Auth == nil && a.guards == nil
-	if !a.Identified {
+	needsProof := a.Route.Auth != nil || a.guards != nil
+	a.Identified = !needsProof
+	if needsProof {
 		if v = s.identify(r, by, a); v.Refuses() {
 			return v
 		}
@@ -113,7 +114,7 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 	if a.paths != nil || !s.Blocks.IsEmpty() {
 		v, a.Block = s.admitPaths(r, &a.Match)
 	}
-	if a.Block != nil || a.Preflight {
+	if v.Refuses() || a.Preflight {
 		return v
 	}
 	if r.Credentials.SpareName != "" {

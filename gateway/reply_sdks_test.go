@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"weir/gateway/verdict"
 )
@@ -154,6 +155,23 @@ func TestRefusalForReservedUnits(t *testing.T) {
 		const want = `costs an estimated 6, with 4 left, but more may be free soon because running requests have reserved units"`
 		if !strings.Contains(c.body, want) || c.header.Get("Retry-After") != "1" {
 			t.Errorf("%s: %q", limit, &c.out)
+		}
+	}
+}
+
+func TestGeminiRetryDelayEqualsRetryAfter(t *testing.T) {
+	g := offlineGateway(t, `
+pools: [{name: models, endpoints: [{address: "nowhere.invalid:80"}]}]
+routes: [{name: models, pool: models, api: gemini}]
+`)
+	limit := &verdict.Limit{Policy: "p", Quoted: `"p"`, Allows: "1"}
+	for _, retry := range []time.Duration{time.Hour, time.Minute, time.Hour, time.Second} {
+		afterServe(g, func(x *exchange, _ verdict.Verdict) {
+			x.refuse(verdict.Verdict{Reason: verdict.Limited, Limit: limit, Retry: retry})
+		})
+		c := newTrip("GET", "/v1beta/models/m:generateContent").run(g)
+		if want := `"retryDelay":"` + c.header.Get("Retry-After") + `s"`; !strings.Contains(c.body, want) {
+			t.Errorf("with %v left: want %s in %s", retry, want, c.body)
 		}
 	}
 }

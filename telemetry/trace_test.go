@@ -79,7 +79,7 @@ func TestIDsAreNewAndWellFormed(t *testing.T) {
 	seen := make(map[string]bool)
 	for range 10_000 {
 		id := string(AppendRequestID([]byte("x")))
-		if len(id) != 33 || seen[id] {
+		if len(id) != 33 || strings.Trim(id[1:], "0123456789abcdef") != "" || seen[id] {
 			t.Fatalf("%q", id)
 		}
 		seen[id] = true

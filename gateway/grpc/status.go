@@ -56,7 +56,7 @@ func (c Code) Unserved() bool { return c == Cancelled || c == ResourceExhausted 
 
 // ServerError reports whether c corresponds to an HTTP 5xx.
 func (c Code) ServerError() bool {
-	return c > OK && (c == Unknown || c == Unimplemented || c == Internal || c == DataLoss || c.Unhealthy())
+	return c == Unknown || c == Unimplemented || c == Internal || c == DataLoss || c.Unhealthy()
 }
 
 // IsType reports whether a content type is gRPC's. gRPC-Web does not count.

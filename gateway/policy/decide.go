@@ -64,7 +64,7 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verd
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
 		v = b.refusal(refused, ds[refused].Retry)
-		if b.uses[refused].n != 1 || r.Body != nil {
+		if mayCostMore := b.uses[refused].n != 1 || r.Body != nil; mayCostMore { // A body may have a price.
 			b.noteShortfall(&v, refused, &ds[refused])
 		}
 		v.Retry = b.longestRetry(ds, refused, true)

@@ -251,3 +251,19 @@ func TestOneTeamsFieldsAreNotGuardedForAll(t *testing.T) {
 		}
 	}
 }
+
+func TestHostDoesNotDependOnThePreviousRequest(t *testing.T) {
+	var r Request
+	for _, tc := range []struct{ authority, want string }{
+		{"A.example.:80", "a.example"}, {"A.example.:80", "a.example"}, {"b:x", ""}, {"b:x", ""}, {"", ""},
+		{"A.example.:80", "a.example"}, {"[::A]", "[::a]"}, {"a", "a"}, {"b", "b"}, {"b:65536", ""}, {"b:65535", "b"},
+	} {
+		buffer := []byte(tc.authority)
+		ok := r.SetHost(buffer)
+		if ok != (tc.want != "") || (ok && r.Host() != tc.want) {
+			t.Errorf("SetHost(%q) = %v with the host %q, want %q", tc.authority, ok, r.Host(), tc.want)
+		}
+		r.Reset()
+		clear(buffer)
+	}
+}

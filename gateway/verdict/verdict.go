@@ -92,7 +92,7 @@ type Verdict struct {
 	Reason Reason
 	Cause  Cause         // finer reason, or 0
 	Close  bool          // the connection can't be used again
-	_      [5]byte       // padding; an array makes Go pass a verdict in memory, instead of spilling eight registers after each step
+	_      [5]byte       // padding, which has Go pass a verdict in memory; `make bench-instructions` shows the cost of spills without it
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused

@@ -115,6 +115,7 @@ func HasLists(h *http1.Head) bool {
 
 // MergeLists leaves one RateLimit-Policy and one RateLimit header in h, whose last two fields are the gateway's. Both headers are
 // lists, so the application's policies stay in them. They come first if the first of them has fewer than requests left.
+// It is needed only if HasLists was true before the gateway added its fields.
 func MergeLists(h *http1.Head, requests int64) {
 	policies, states := take(h, "ratelimit-policy"), take(h, "ratelimit")
 	ownLast := len(states) > 1 && hasFewer(states[0], requests)

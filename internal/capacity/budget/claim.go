@@ -99,6 +99,7 @@ func (c *Claim) HitOverallLimit() bool {
 // Close gives back all bytes.
 func (c *Claim) Close() {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	for kind := range c.held {
 		if n := c.held[kind]; n != 0 {
 			c.account.add(kind, -n)
@@ -107,5 +108,4 @@ func (c *Claim) Close() {
 	c.account = nil
 	c.held = [kinds]int64{}
 	c.denied = [kinds]bool{}
-	c.mu.Unlock()
 }

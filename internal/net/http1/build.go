@@ -77,7 +77,8 @@ func (h *Head) AddFrom(src *Head, i int) {
 	h.Buf = src.AppendField(h.Buf, i)
 }
 
-// AddSome adds the fields of another head that keep accepts. It copies adjacent lines together.
+// AddSome adds the fields of another head that keep accepts. It copies adjacent lines together, so src must have been either parsed
+// or built, and not both.
 func (h *Head) AddSome(src *Head, keep func(i int) bool) {
 	start := 0
 	for i := range src.Fields {

@@ -104,3 +104,33 @@ func TestKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryByteOfAName(t *testing.T) {
+	for n := 1; n < 20; n++ {
+		for i := range n {
+			for c := range 256 {
+				name := bytes.Repeat([]byte{'a'}, n)
+				name[i] = byte(c)
+				if c == ':' && i > 0 { // This is a shorter name.
+					continue
+				}
+				h, _, fault := parseRequest("GET / HTTP/1.0\r\n" + string(name) + ": value\r\n\r\n")
+				isPlain := strings.IndexByte("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-", name[i]) >= 0
+				isValid := isPlain || strings.IndexByte("!#$%&'*+.^_`|~", name[i]) >= 0
+				if (fault == None) != isValid {
+					t.Fatalf("the name %q has the fault %q, want one: %v", name, fault, !isValid)
+				}
+				if isValid && (h.Fields[0].Underscore == isPlain || h.HasPlainNames() != isPlain) {
+					t.Fatalf("the name %q gave %+v and HasPlainNames %v, want plain: %v", name, h.Fields[0], h.HasPlainNames(), isPlain)
+				}
+			}
+		}
+	}
+}
+
+func TestRepeatedNamesAreNotPlain(t *testing.T) {
+	h, _, _ := parseRequest("GET / HTTP/1.0\r\nX-Key: a\r\nx-key: b\r\n\r\n")
+	if h.HasPlainNames() {
+		t.Error("a head with a repeated name has plain names")
+	}
+}

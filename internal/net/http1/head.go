@@ -253,7 +253,7 @@ func (h *Head) parseField(text []byte) (f *Field, name []byte) {
 	f.name, f.nameLen = uint32(at), uint16(colon-at)
 	f.Underscore = isOdd
 	start, end := colon+len(": "), lineEnd
-	f.neat = text[colon+1] == ' ' && (start == end || min(text[start], text[end-1]) > ' ')
+	f.neat = text[colon+1] == ' ' && ((text[start] > ' ' && text[end-1] > ' ') || start == end)
 	if !f.neat {
 		start, end = trimBlanks(text, colon+1, lineEnd)
 	}

@@ -100,13 +100,19 @@ func addField(sum *int64, line string, i int) error {
 	return err
 }
 
-// perRequest returns the instructions for one of n requests, by function. It leaves out the functions that not nearly every
-// request calls, because timers and samples depend on how long the run takes.
+// occasional is the entry for weir's functions that not nearly every request calls. It is no part of weir's own count, because
+// timers and samples depend on how long the run takes.
+const occasional = "occasional work in weir"
+
+// perRequest returns the instructions for one of n requests, by function.
 func (p profile) perRequest(n int64) costs {
 	all := costs{}
 	for name, count := range p {
+		each := float64(count.instructions) / float64(n)
 		if 100*count.calls >= 99*n {
-			all[name] = float64(count.instructions) / float64(n)
+			all[name] = each
+		} else if isOwn(name) {
+			all[occasional] += each
 		}
 	}
 	return all

@@ -135,7 +135,7 @@ func (r *rig) startCountedFleet(ctx context.Context, binary, out string, _ setti
 		return nil, err
 	}
 	web, admin, gossip := ports[:trio], ports[trio:2*trio], ports[2*trio:]
-	template, err := r.readmeFleetFile(ctx)
+	template, err := r.readmeFleetFile(ctx, binary)
 	if err != nil {
 		return nil, err
 	}
@@ -177,9 +177,9 @@ func (r *rig) startCountedFleet(ctx context.Context, binary, out string, _ setti
 	return counted, awaitCluster(counted.admin, trio)
 }
 
-// readmeFleetFile returns the file that the README shows for three hosts.
-func (r *rig) readmeFleetFile(ctx context.Context) (string, error) {
-	binary, err := filepath.Abs(r.opt.weir)
+// readmeFleetFile returns the file that the README of the binary's release shows for three hosts.
+func (r *rig) readmeFleetFile(ctx context.Context, binary string) (string, error) {
+	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return "", err
 	}

@@ -29,9 +29,11 @@ func (c costs) total() (sum float64) {
 // own returns the part of c that is in weir's packages.
 func (c costs) own() costs {
 	own := maps.Clone(c)
-	maps.DeleteFunc(own, func(name string, _ float64) bool { return !strings.HasPrefix(name, "weir/") })
+	maps.DeleteFunc(own, func(name string, _ float64) bool { return !isOwn(name) })
 	return own
 }
+
+func isOwn(function string) bool { return strings.HasPrefix(function, "weir/") }
 
 func (c costs) byPackage() costs {
 	packages := costs{}
@@ -84,15 +86,16 @@ func renderInstructions(opt *options, results []instructionResult) string {
 ## Totals
 
 Callgrind counts the user-space instructions of %d requests on %d connections, after %d others. A function counts only if nearly
-every request calls it, which leaves out timers and samples. The garbage collector is off. Timers also use the runtime's
-busy functions, so only the counts in weir's packages repeat.
+every request calls it. weir's other functions, such as timers and samples, are occasional work. The garbage collector is off.
+Timers also use the runtime's busy functions, so only the counts in weir's packages repeat.
 
-| Request | In weir's packages | Before | Change | With Go and libraries | Before |
-|---|--:|--:|--:|--:|--:|
+| Request | In weir's packages | Before | Change | Occasional work | Before | In all, with Go and libraries | Before |
+|---|--:|--:|--:|--:|--:|--:|--:|
 `, countedRequests, countedConns, warmRequests)
 	for _, r := range results {
-		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %+.1f %% | %.0f | %.0f |\n",
-			r.name, r.now.own().total(), r.before.own().total(), 100*(r.growth()-1), r.now.total(), r.before.total())
+		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %+.1f %% | %.0f | %.0f | %.0f | %.0f |\n",
+			r.name, r.now.own().total(), r.before.own().total(), 100*(r.growth()-1),
+			r.now[occasional], r.before[occasional], r.now.total(), r.before.total())
 	}
 	return b.String()
 }

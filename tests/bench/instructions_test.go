@@ -41,7 +41,7 @@ func TestOnlyTheWorkOfEveryRequestCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := costs{"weir/gateway.(*Gateway).serve": 10, "runtime.memmove": 10}
+	want := costs{"weir/gateway.(*Gateway).serve": 10, "runtime.memmove": 10, occasional: 4.5}
 	if got := p.perRequest(100); !maps.Equal(got, want) {
 		t.Errorf("100 requests cost %v each, want %v", got, want)
 	}

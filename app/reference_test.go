@@ -160,7 +160,9 @@ func (s schema) String() string {
 		choices = append(choices, alternative.String())
 	}
 	for _, value := range s.Enum {
-		choices = append(choices, fmt.Sprintf("`%v`", value))
+		if choice := fmt.Sprintf("`%v`", value); !slices.Contains(choices, choice) { // true may be a boolean and a string.
+			choices = append(choices, choice)
+		}
 	}
 	var values schema
 	switch {

@@ -4,7 +4,7 @@ import "testing"
 
 func TestEndpointsThatOtherGatewaysFillComeLast(t *testing.T) {
 	const first, other = "10.0.0.1:80", "10.0.0.2:80"
-	for balance := range Maglev + 1 {
+	for _, balance := range allBalances {
 		c := Config{Balance: balance, MaxConnections: 1, Endpoints: []EndpointConfig{{Address: first, Weight: 1}}}
 		peer := newPool(t, c, Hooks{})
 		c.Endpoints = append(c.Endpoints, EndpointConfig{Address: other, Weight: 1})

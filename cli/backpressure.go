@@ -40,8 +40,8 @@ func backpressureCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "backpressure", Aliases: []string{"overload"}, Args: args(cobra.NoArgs),
-		Short: "Show the load, the pools' queues, adaptive limits and bandwidth",
-		Long: `Show the load by signal, each pool's permits, queue, shedding, demand and forecast, the adaptive limits, and the bandwidth.
+		Short: "Show the load, the pools' queues, adaptive rate limits and bandwidth",
+		Long: `Show the load by signal, each pool's permits, queue, shedding, demand and forecast, the adaptive rate limits, and the bandwidth.
 Shedding, shared permits and their queues are the fleet's. The other numbers are this gateway's.
 weir config --admin shows the settings. To change them, edit the file, or use the console or POST /api/v1/backpressure.`,
 		Example: "  weir backpressure\n  weir backpressure --json",
@@ -115,7 +115,7 @@ func (r *overloadReport) print(out io.Writer) error {
 		w.linef("shedding and permits with scope cluster are the fleet's; the other numbers are this gateway's")
 	}
 	w.block(protection, "POOL", "OVERLOAD PROTECTION")
-	w.block(adaptive, "POLICY", "ADAPTIVE LIMIT")
+	w.block(adaptive, "POLICY", "ADAPTIVE RATE LIMIT")
 	w.block(bandwidthRows(r.Bandwidth), "SHAPING RULE", "DIRECTION", "OVERRIDE", "RATE", "FLOWS", "LIMIT FOR EACH")
 	if w.blocks == 0 {
 		w.linef("This gateway has no pools, and no feature that depends on its load.")

@@ -14,7 +14,7 @@ type Analytics struct {
 	Subjects  int      `yaml:"subjects" default:"200" min:"1" max:"1000" doc:"number of routes, policies and pools to monitor, busiest first"`
 	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"minimum difference between the actual and usual number of requests in an interval to qualify as an anomaly"`
 	MinFactor int      `yaml:"min_factor" default:"2" min:"2" doc:"minimum ratio between the actual and usual values to qualify as an anomaly"`
-	Predict   bool     `yaml:"predict" default:"true" doc:"if true, adaptive limits and adaptive concurrency start from the usual demand for the hour; if false, they only react to load"`
+	Predict   bool     `yaml:"predict" default:"true" doc:"if true, adaptive rate limits and adaptive concurrency limits start from the usual demand for the hour; if false, they only react to load"`
 }
 
 func (k *checker) checkAnalytics() {

@@ -164,7 +164,10 @@ func valueCell(f *field) string {
 		name = "`" + strings.Join(f.enum, "` `") + "`"
 	}
 	if isKeys(t) && layoutOf(t).alone != nil {
-		name = "`" + strings.Join(layoutOf(t).alone.enum, "` `") + "`, or keys"
+		name = "text, or keys"
+		if words := layoutOf(t).alone.enum; words != nil {
+			name = "`" + strings.Join(words, "` `") + "`, or keys"
+		}
 	}
 	switch {
 	case f.min != "" && f.max != "":

@@ -56,7 +56,7 @@ type Concurrency struct {
 	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" auto:"listed" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. With 'auto', the limit can drop below the default for a smaller server"`
 	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" auto:"listed" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm. With 'auto', only connections.max applies"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"concurrency limit that a pool starts with, between 'min' and 'max'. It doubles while it is reached and responses are prompt. With 'auto', a pool starts without a limit. Ignored by the 'fixed' algorithm"`
-	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local', each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting. If both are omitted, a pool with connections.max or an adaptive limit follows default_scope, and any other is local"`
+	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local', each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting. If both are omitted, a pool with connections.max or an adaptive concurrency limit follows default_scope, and any other is local"`
 }
 
 // Queue is where requests wait for a pool.

@@ -149,7 +149,7 @@ type Route struct {
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards that pool's responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" auto:"listed" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls. If omitted, event streams and gRPC streams don't count against the default connections.max, except for an event stream that answers a POST under an adaptive limit"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" auto:"listed" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls. If omitted, event streams and gRPC streams don't count against the default connections.max, except for an event stream that answers a POST under an adaptive concurrency limit"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" auto:"plain" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 

@@ -700,7 +700,7 @@ compress:                       # memory shared by all routes with compress: {en
 #        scopes: [orders:read]  # scopes granted to the API key, which routes can require
 #        expires: 2028-01-01    # default: never
 
-#default_scope: cluster         # for policies and shaping rules that name no scope, and pools with connections.max or an adaptive limit
+#default_scope: cluster         # for policies and shaping rules that name no scope, and pools with connections.max or an adaptive concurrency limit
 cluster:                        # lets gateways share limits that have scope: cluster
   enabled: false
   name: weir                    # cluster name; gateways with a different name cannot join. Changing it requires a restart
@@ -747,7 +747,7 @@ analytics:                      # anomaly detection and forecasts based on recor
   subjects: 200                 # number of routes, policies and pools to monitor, busiest first
   min_count: 20                 # minimum difference from an interval's usual count to qualify as an anomaly
   min_factor: 2                 # minimum ratio between the actual and usual values to qualify as an anomaly
-  predict: true                 # if true, adaptive limits and adaptive concurrency start from the usual demand for the hour; if false, they only react to load
+  predict: true                 # if true, adaptive rate limits and adaptive concurrency limits start from the usual demand for the hour; if false, they only react to load
 
 redis:                          # the store for policies with scope: strict
   addresses: []                 # host:port of the Redis server. Multiple addresses are treated as a Redis Cluster, or as Sentinels if master is set

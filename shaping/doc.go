@@ -98,7 +98,7 @@
 // open seats. R is 0 until a critical request has suffered, and at most half the limit.
 //
 //   - A critical request leaves without a permit while lower bands hold most permits. R becomes one more than Critical holds.
-//   - A critical request gets its permit later than MaxWait, which Ask.MaxWait allows. R becomes at least 1.
+//   - A critical request gets its permit after half a second, or after MaxWait if that is less. R becomes at least 1.
 //   - After each minute, R falls to the most permits that Critical held while the lower bands had all of theirs.
 //   - R falls to 0 when the lower bands have got permits for 5 s without a gap of 250 ms. Their requests are then short, so the
 //     next permit is never far away.

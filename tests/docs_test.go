@@ -76,9 +76,13 @@ func TestManualLinks(t *testing.T) {
 			if m[1] != "" {
 				target = filepath.Join(filepath.Dir(page), m[1])
 			}
-			if _, err := os.Stat(target); err != nil {
+			info, err := os.Stat(target)
+			if err != nil {
 				t.Errorf("%s: %v", page, err)
 				continue
+			}
+			if info.IsDir() {
+				t.Errorf("%s: %s is a folder, which the site can't show", page, target)
 			}
 			if anchor != "" && anchors[target] == nil {
 				anchors[target] = anchorsOf(readPage(t, target))

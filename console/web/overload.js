@@ -166,7 +166,7 @@ function AdaptiveLimits() {
     t('th.wide', 'Share of its limit'),
     ['Now', 'Configured', 'Lowered by'].map(label => t('th.num', label)),
   ];
-  return rows.length ? t('section', heading('Adaptive limits'), table('adaptive stacked', heads, rows), more) : null;
+  return rows.length ? t('section', heading('Adaptive rate limits'), table('adaptive stacked', heads, rows), more) : null;
 }
 
 /** @param {Shaping[]} rules */

@@ -82,7 +82,7 @@ type PolicySummary struct {
 	Factor   float64 `json:"factor,omitempty" doc:"The current multiplier for the limit. Present only for adaptive policies."`
 	Rate1m   *Rates  `json:"rate_1m,omitempty" doc:"The request rates over the last minute."` // set by the caller
 
-	Forecast predict.View `json:"forecast,omitzero" doc:"The prediction for an adaptive limit. Omitted if prediction is off."`
+	Forecast predict.View `json:"forecast,omitzero" doc:"The prediction for an adaptive rate limit. Omitted if prediction is off."`
 }
 
 // BusyKey is a key and roughly how many requests it made. Its Usage has exact figures.

@@ -112,7 +112,7 @@ type QueueView struct {
 	Refused   map[string]map[string]uint64 `json:"refused,omitempty" doc:"The number of requests that the queue has rejected, by reason and then by priority."`
 	Load      float64                      `json:"load" doc:"The pool's load, where 1 means full capacity."`
 	Shed      map[string]load.ShedView     `json:"shed,omitempty" doc:"Load shedding statistics for tenants that exceed their share, by priority."`
-	Forecast  predict.View                 `json:"forecast,omitzero" doc:"The prediction for an adaptive limit. Omitted if prediction is off."`
+	Forecast  predict.View                 `json:"forecast,omitzero" doc:"The prediction for an adaptive concurrency limit. Omitted if prediction is off."`
 	Overload  *OverloadView                `json:"overload,omitempty" doc:"Whether the pool is being limited, and why. Omitted if the limit is fixed, or if the coordinator runs an older release."`
 	Scope     string                       `json:"scope" doc:"The scope of the concurrency limit: cluster if gateways share permits, otherwise local."`
 	Share     string                       `json:"share" doc:"How the queue measures each tenant's fair share: requests (by request count) or time (by processing time)."`

@@ -92,7 +92,7 @@ var (
 		Severity: Notice, Area: "pools", Page: "overload",
 	})
 	LimitLowered = declare(Kind{
-		Name: "limit_lowered", Title: "Policy [{policy}] has lowered its adaptive limit",
+		Name: "limit_lowered", Title: "Policy [{policy}] has lowered its adaptive rate limit",
 		Severity: Routine, Area: "limits", Page: "overload",
 	})
 )

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"fmt"
+	"iter"
 	"math"
 	"math/bits"
 	"slices"
@@ -183,4 +185,18 @@ func (a Amount) of(n int64) int64 {
 	hi, lo := bits.Mul64(uint64(max(n, 0)), share)
 	units, _ := bits.Div64(hi, lo, shareUnit)
 	return max(int64(units), 1)
+}
+
+// Expressions yields each of the policy's CEL expressions with its key, including the empty ones.
+func (p *Policy) Expressions() iter.Seq2[string, string] {
+	return func(yield func(key, source string) bool) {
+		if !yield("when", p.When) || !yield("cost", p.Cost) || !yield("settle", p.Settle) || !yield("reset_when", p.ResetWhen) {
+			return
+		}
+		for i, o := range p.Overrides {
+			if !yield(fmt.Sprintf("overrides[%d].when", i), o.When) {
+				return
+			}
+		}
+	}
 }

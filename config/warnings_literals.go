@@ -57,7 +57,7 @@ func (c *Config) conditions() iter.Seq2[string, string] {
 	}
 	for i := range c.Policies {
 		if p := &c.Policies[i]; !p.api {
-			for key, e := range p.conditions() {
+			for key, e := range p.Expressions() {
 				all[fmt.Sprintf("policies[%d].%s", i, key)] = e
 			}
 		}
@@ -65,23 +65,9 @@ func (c *Config) conditions() iter.Seq2[string, string] {
 	return maps.All(all)
 }
 
-// conditions yields a policy's expressions on a request, by their keys.
-func (p *Policy) conditions() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		if !yield("when", p.When) || !yield("cost", p.Cost) || !yield("settle", p.Settle) || !yield("reset_when", p.ResetWhen) {
-			return
-		}
-		for i, o := range p.Overrides {
-			if !yield(fmt.Sprintf("overrides[%d].when", i), o.When) {
-				return
-			}
-		}
-	}
-}
-
 // warningsOfLiterals returns what neverMatches says about a policy's expressions.
 func (c *Config) warningsOfLiterals(p *Policy) (all []string) {
-	for _, source := range p.conditions() {
+	for _, source := range p.Expressions() {
 		if text := c.neverMatches(source); text != "" {
 			all = append(all, text)
 		}

@@ -39,9 +39,9 @@ func (c *Config) warnOfOldPaths(warn warnFunc) {
 
 // namedPaths returns the paths that a policy's expressions compare with.
 func (p *Policy) namedPaths() []string {
-	expressions := []string{p.When, p.Cost, p.Settle, p.ResetWhen}
-	for _, o := range p.Overrides {
-		expressions = append(expressions, o.When)
+	var expressions []string
+	for _, e := range p.Expressions() {
+		expressions = append(expressions, e)
 	}
 	return expr.PathLiterals(strings.Join(expressions, " "))
 }

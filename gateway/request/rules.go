@@ -463,10 +463,8 @@ func comparesEscapes(c *config.Config) (found bool) {
 		look(c.Routes[i].Match.When, c.Routes[i].Priority.From)
 	}
 	for i := range c.Policies {
-		p := &c.Policies[i]
-		look(p.When, p.Cost, p.Settle, p.ResetWhen)
-		for _, o := range p.Overrides {
-			look(o.When)
+		for _, e := range c.Policies[i].Expressions() {
+			look(e)
 		}
 	}
 	for i := range c.Shaping {

@@ -63,10 +63,9 @@ func expressions(conf *config.Config) (all []string) {
 			all = append(all, o.When)
 		}
 	}
-	for _, p := range conf.Policies {
-		all = append(all, p.When, p.Cost, p.Settle, p.ResetWhen)
-		for _, o := range p.Overrides {
-			all = append(all, o.When)
+	for i := range conf.Policies {
+		for _, e := range conf.Policies[i].Expressions() {
+			all = append(all, e)
 		}
 	}
 	for _, r := range conf.Routes {

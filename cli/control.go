@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
+	"weir/internal/base/printable"
 )
 
 func controlCommand() *cobra.Command {
@@ -63,13 +64,9 @@ func printControl(out io.Writer, v *api.ControlView) error {
 	if !v.Trimmed.IsZero() {
 		trimmed = v.Trimmed.Format(time.RFC3339)
 	}
-	records := "records"
-	if v.Records == 1 {
-		records = "record"
-	}
 	w.row("revision", v.Revision)
 	w.row("entries", v.Entries)
-	w.row("log", fmt.Sprintf("%d %s, %.1f KiB", v.Records, records, float64(v.Bytes)/1024))
+	w.row("log", fmt.Sprintf("%s, %.1f KiB", printable.Count(v.Records, "record"), float64(v.Bytes)/1024))
 	w.row("trimmed", trimmed)
 
 	w.linef("")

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"weir/gateway/pool"
 	"weir/internal/api"
+	"weir/internal/base/printable"
 	"weir/internal/observe/sink"
 	"weir/overview"
 )
@@ -61,10 +61,8 @@ func (r *statusReport) verdict(found map[string][]string) string {
 	const ready = "The gateway is ready."
 	var counts []string
 	for _, label := range findingLabels {
-		if n := len(found[label]); n == 1 {
-			counts = append(counts, "1 "+label)
-		} else if n > 1 {
-			counts = append(counts, fmt.Sprintf("%d %ss", n, label))
+		if n := len(found[label]); n > 0 {
+			counts = append(counts, printable.Count(n, label))
 		}
 	}
 	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })

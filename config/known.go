@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weir/config/internal/routeset"
+	"weir/internal/base/printable"
 	"weir/internal/match/expr"
 	"weir/internal/settings/faultkind"
 )
@@ -72,7 +73,7 @@ func (h *hints) undefined(what, name string, known []string) phrase {
 		suggestion = didYouMean(name, known)
 	}
 	p := phrase{always: fmt.Sprintf("unknown %s %s%s", what, quote(name), suggestion), kind: faultkind.NeedsSection}
-	list := strings.Replace(what+"s", "ys", "ies", 1)
+	list := printable.Plural(what)
 	switch {
 	case what == "dimension" && suggestion != "":
 		p.fileOnly = " Otherwise, " + defineDimension(name)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weir/alerts"
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -62,7 +63,7 @@ func (f *facts) judgeConditions() {
 			note = "This is expected while gateways start or restart"
 		}
 		if listed[c.Kind] == maxPerKind {
-			more = count(total[c.Kind]-maxPerKind, "more finding of this kind is not listed", "more findings of this kind are not listed")
+			more = printable.Clause(total[c.Kind]-maxPerKind, "more finding of this kind is not listed", "more findings of this kind are not listed")
 		}
 		e := f.add(kind, labels, c.Since, c.Summary, where, note, more)
 		e.Kind = c.Kind

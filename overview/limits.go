@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -67,14 +68,14 @@ func (f *facts) judgeLimits() {
 	if len(over) > 0 {
 		k := over[0]
 		f.add(finding.LimitExceeded, aboutKey(k), k.LimitedSince, k.Advice, "The policy is "+k.Policy,
-			count(len(over)-1, "more key is limited", "more keys are limited"))
+			printable.Clause(len(over)-1, "more key is limited", "more keys are limited"))
 	}
 	f.judgeQuotas(quotas)
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
 	if len(rest) > 0 {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
 		e := f.add(finding.PolicyLimiting, finding.Labels{"policy": p.Policy, "rate": number(p.rate.Refused)}, time.Time{},
-			count(len(rest)-1, "more policy is limiting requests", "more policies are limiting requests"))
+			printable.Clause(len(rest)-1, "more policy is limiting requests", "more policies are limiting requests"))
 		if p.NeedsStore {
 			e.related = map[string][]string{finding.Store: {"redis"}}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/pool"
+	"weir/internal/base/printable"
 	"weir/internal/capacity/overload"
 	"weir/internal/observe/finding"
 )
@@ -71,7 +72,7 @@ func (f *facts) crowding(p busyPool) crowding {
 		shedding: fleetShedding(p.shedding, p.Name, f.others),
 		overflow: p.overflow,
 		flooder:  flooder(f.crowdOf(p.View), f.busiest(p.View)),
-		size:     "It has " + count(max(1, p.Seats), "permit", "permits"),
+		size:     "It has " + printable.Count(max(1, p.Seats), "permit"),
 		fullAt:   f.peersWith(finding.PoolFull, p.Name, fullFor),
 	}
 	shared := p.Queue.Fleet
@@ -83,7 +84,7 @@ func (f *facts) crowding(p busyPool) crowding {
 	}
 	c.waiting = shared.Waiting
 	c.delayMS = shared.DelayMS
-	c.size = "The fleet has " + count(max(1, shared.Limit), "permit", "permits")
+	c.size = "The fleet has " + printable.Count(max(1, shared.Limit), "permit")
 	for _, other := range f.others {
 		c.overflow += other.Pools[p.Name].Refused
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/balancer"
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -72,8 +73,8 @@ func (f *facts) judgePool(p busyPool) {
 	full := f.held(f.node, finding.PoolFull, p.Name)
 	downAt := f.peersWith(finding.PoolDown, p.Name, 0)
 	openAt := f.peersWith(finding.BreakerOpen, p.Name, 0)
-	lost := count(absent.out, "endpoint is unavailable", "endpoints are unavailable")
-	waiting := count(queue.waiting, "request is waiting", "requests are waiting")
+	lost := printable.Clause(absent.out, "endpoint is unavailable", "endpoints are unavailable")
+	waiting := printable.Clause(queue.waiting, "request is waiting", "requests are waiting")
 
 	labels := finding.Labels{"pool": p.Name, "lost": strconv.Itoa(absent.out), "all": strconv.Itoa(len(p.Endpoints))}
 	if waiting != "" {
@@ -120,7 +121,7 @@ func (f *facts) judgePool(p busyPool) {
 	case len(queue.fullAt) > 0:
 		addAt(queue.fullAt, finding.PoolFullElsewhere, "still has capacity")
 	case absent.recovering > 0:
-		trials := count(absent.recovering, "endpoint is", "endpoints are") + " accepting trial requests"
+		trials := printable.Clause(absent.recovering, "endpoint is", "endpoints are") + " accepting trial requests"
 		add(finding.BreakerOpen, absent.since, trials, "A half-open circuit breaker closes after enough requests succeed")
 	case len(openAt) > 0:
 		addAt(openAt, finding.BreakerOpenElsewhere, "has no open breakers for this pool")

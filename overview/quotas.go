@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -40,6 +41,6 @@ func (f *facts) addQuota(quotas []*Key) *entry {
 	} else if k.RunsOut == nil {
 		kind = finding.QuotaAtRisk
 	}
-	more := count(len(quotas)-1, "more quota is running low", "more quotas are running low")
+	more := printable.Clause(len(quotas)-1, "more quota is running low", "more quotas are running low")
 	return f.add(kind, aboutKey(k), k.LimitedSince, k.Advice, more)
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -35,7 +36,7 @@ func (f *facts) judgeSuspects() {
 	if worst == nil {
 		return
 	}
-	more := count(len(others), "more address is doing so", "more addresses are doing so")
+	more := printable.Clause(len(others), "more address is doing so", "more addresses are doing so")
 	if len(others) >= namedSuspects {
 		more += ", including " + strings.Join(others[:namedSuspects-1], ", ")
 	} else if len(others) > 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -48,7 +49,7 @@ func alsoAt(nodes []string) string {
 	}
 	text := "The same warning is reported by " + strings.Join(nodes[:min(len(nodes), maxOthers)], ", ")
 	if len(nodes) > maxOthers {
-		text += " and " + count(len(nodes)-maxOthers, "other gateway", "other gateways")
+		text += " and " + printable.Count(len(nodes)-maxOthers, "other gateway")
 	}
 	return text
 }

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -17,11 +18,7 @@ func number(x float64) string {
 	case x < 10:
 		return strings.TrimSuffix(strconv.FormatFloat(x, 'f', 1, 64), ".0")
 	}
-	s := strconv.FormatFloat(x, 'f', 0, 64)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+	return printable.Number(int64(math.RoundToEven(x)))
 }
 
 func span(d time.Duration) string {
@@ -34,17 +31,6 @@ func span(d time.Duration) string {
 		return fmt.Sprintf("%.0f h", d.Hours())
 	}
 	return fmt.Sprintf("%.0f days", d.Hours()/24)
-}
-
-// count puts n before the words that fit it. It returns "" for 0.
-func count(n int, one, many string) string {
-	switch n {
-	case 0:
-		return ""
-	case 1:
-		return "1 " + one
-	}
-	return number(float64(n)) + " " + many
 }
 
 // sentences joins the parts that are not empty, and ends each with a period.

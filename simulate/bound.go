@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/internal/base/printable"
 )
 
 // Bound is a condition on a Report, such as "refused > 0.1%".
@@ -45,7 +47,7 @@ func (b Bound) Check(r *Report) error {
 		v = 100 * v / float64(max(1, m[1]))
 	}
 	if map[string]bool{">": v > b.value, ">=": v >= b.value, "<": v < b.value, "<=": v <= b.value, "==": v == b.value, "!=": v != b.value}[b.op] {
-		return fmt.Errorf("failed: %s: the actual value is %s (%s)", b.text, number(m[0]), percent(m[0], m[1]))
+		return fmt.Errorf("failed: %s: the actual value is %s (%s)", b.text, printable.Number(m[0]), percent(m[0], m[1]))
 	}
 	return nil
 }

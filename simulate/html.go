@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"html"
 	"io"
+
+	"weir/internal/base/printable"
 )
 
 //go:embed report.html
@@ -33,7 +35,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	fmt.Fprint(p, pageHead)
 	p.line("<p>%s</p><ul>", r.summary())
 	for _, policy := range r.Policies {
-		p.line("<li>%s; refused %s of %s</li>", policy, number(policy.Refused), number(policy.Requests))
+		p.line("<li>%s; refused %s of %s</li>", policy, printable.Number(policy.Refused), printable.Number(policy.Requests))
 	}
 	p.line("</ul>")
 	for _, warning := range r.Warnings {
@@ -45,16 +47,16 @@ func (r *Report) WriteHTML(w io.Writer) error {
 		if o.Factor == 1 {
 			checked = "checked"
 		}
-		p.line(`<label><input type="radio" name="factor" id="if%d" %s> <b>%s</b> %s refused</label>`, i, checked, times(o.Factor), number(o.Refused))
+		p.line(`<label><input type="radio" name="factor" id="if%d" %s> <b>%s</b> %s refused</label>`, i, checked, times(o.Factor), printable.Number(o.Refused))
 	}
 	p.line("</fieldset>")
 	for i, o := range r.WhatIf {
 		p.line(`<section id="then%d"><p><b>Refused:</b> %s.`, i, r.refusals(o.Totals))
 		if o.Delayed > 0 {
-			p.line("<b>Delayed:</b> %s, by up to %v ms.", number(o.Delayed), o.LongestWaitMS)
+			p.line("<b>Delayed:</b> %s, by up to %v ms.", printable.Number(o.Delayed), o.LongestWaitMS)
 		}
 		if o.Tagged > 0 {
-			p.line("<b>Tagged:</b> %s.", number(o.Tagged))
+			p.line("<b>Tagged:</b> %s.", printable.Number(o.Tagged))
 		}
 		p.line("</p>")
 		p.chart(r, o.Timeline)
@@ -73,12 +75,12 @@ func (p page) chart(r *Report, timeline []Period) {
 	most := peaks(timeline).Requests
 	p.line(`<svg viewBox="0 0 %d 200" preserveAspectRatio="none" role="img" aria-label="Requests and refusals over time">`, len(timeline))
 	for x, t := range timeline {
-		p.line("<g><title>%s: %s of %s refused</title>", t.Time.Format(toSecond), number(t.Refused), number(t.Requests))
+		p.line("<g><title>%s: %s of %s refused</title>", t.Time.Format(toSecond), printable.Number(t.Refused), printable.Number(t.Requests))
 		p.line(`<rect x="%d" width=".85" height="%d"/>`, x, height(t.Requests, most, 200))
 		p.line(`<rect class="refused" x="%d" width=".85" height="%d"/></g>`, x, height(t.Refused, most, 200))
 	}
 	p.line(`</svg><p class="axis"><span>%s</span><span>Requests, with refusals in red. Peak per %s: %s</span><span>%s</span></p>`,
-		r.From.Format(toMinute), r.step(), number(most), r.To.Format(toMinute))
+		r.From.Format(toMinute), r.step(), printable.Number(most), r.To.Format(toMinute))
 }
 
 func (p page) clients(section int, all []Client) {
@@ -90,8 +92,8 @@ func (p page) clients(section int, all []Client) {
 	shown := all[:min(len(all), maxRows)]
 	for _, c := range shown {
 		p.line(`<tr style="--requests: -%d; --answered: -%d">`, c.Requests, height(c.Answered, c.Requests, 1000))
-		p.line("<td>%s</td><td>%s</td><td>%s</td><td>%s</td>", c.Name, number(c.Refused), number(c.Requests), percent(c.Answered, c.Requests))
+		p.line("<td>%s</td><td>%s</td><td>%s</td><td>%s</td>", c.Name, printable.Number(c.Refused), printable.Number(c.Requests), percent(c.Answered, c.Requests))
 		p.line("<td>%s</td><td>%s <b>%s</b></td></tr>", c.First.Format(toSecond), c.What, c.Note)
 	}
-	p.line("</tbody></table><p>Showing %d of %s. Select a heading to sort.</p>", len(shown), number(len(all)))
+	p.line("</tbody></table><p>Showing %d of %s. Select a heading to sort.</p>", len(shown), printable.Number(len(all)))
 }

@@ -121,7 +121,7 @@ func Read(in Input) (*Log, error) {
 		return nil, err
 	}
 	if sum.Share() < 0.95 {
-		err = fmt.Errorf("%w (%s of %s): specify the log format with --format", ErrUnread, number(sum.Requests), number(sum.Requests+sum.Unread))
+		err = fmt.Errorf("%w (%s of %s): specify the log format with --format", ErrUnread, printable.Number(sum.Requests), printable.Number(sum.Requests+sum.Unread))
 		for _, e := range sum.Examples {
 			err = fmt.Errorf("%w\n%s:%d: %s", err, e.File, e.Line, e.Text)
 		}
@@ -138,7 +138,7 @@ func Read(in Input) (*Log, error) {
 		rd.warn("%s", w.Text)
 	}
 	if rd.skipped > 0 {
-		rd.warn("skipped %s: malformed, or no matching route", count(rd.skipped, "request"))
+		rd.warn("skipped %s: malformed, or no matching route", printable.Count(rd.skipped, "request"))
 	}
 	if rd.rules.Errors.Value() > 0 {
 		rd.warn("an expression failed for some requests: as in the gateway, a failed " +

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"weir/internal/base/need"
+	"weir/internal/base/printable"
 )
 
 var reportFile = flag.String("report", "", "measure the speed and write it to this file")
@@ -55,7 +56,7 @@ func TestSpeedReport(t *testing.T) {
 		"The input is %s lines in the combined format: a real log, copied into %d files with different years.\n"+
 		"A run reads and sorts the lines, replays them four times (½×, 1×, 2× and 4×), and writes the report.\n"+
 		"Results are the median of five runs, and count the user and system CPU time of all threads.\n\n"+
-		"| Case | Million lines per CPU-second |\n|---|---|\n", cpu, runtime.Version(), number(lines), copies)
+		"| Case | Million lines per CPU-second |\n|---|---|\n", cpu, runtime.Version(), printable.Number(lines), copies)
 	for i, c := range [][3]string{
 		{"token bucket by address", "*.log", perClient},
 		{"token bucket by address, gzipped input", "*.gz", perClient},

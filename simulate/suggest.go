@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/base/printable"
 	"weir/limiter"
 )
 
@@ -85,7 +86,7 @@ func (l *Log) Suggest(share float64) (s *Suggestion, err error) {
 	if len(good) < minGood {
 		return nil, fmt.Errorf("the log has %s, too few to suggest a limit: at least %d are required, each seen on two days with "+
 			"%d or more requests, at least half of them successful. Use a longer, unsampled log%s",
-			count(len(good), "good client"), minGood, minRequests, strings.Join(append([]string{""}, l.warnings...), "\n"))
+			printable.Count(len(good), "good client"), minGood, minRequests, strings.Join(append([]string{""}, l.warnings...), "\n"))
 	}
 	s = &Suggestion{Window: "1m", Share: share}
 	var tightest int

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/base/printable"
 	"weir/simulate/accesslog"
 )
 
@@ -21,11 +22,11 @@ func (rd *reader) checkUnknown(sum *accesslog.Summary, mapsCost bool) error {
 		switch u := sum.Unknown[f]; {
 		case u == nil:
 		case 20*u.Unreadable > sum.Requests:
-			return fmt.Errorf("cannot parse the %s of %s; the first is %s", f, count(u.Unreadable, "request"), u.First)
+			return fmt.Errorf("cannot parse the %s of %s; the first is %s", f, printable.Count(u.Unreadable, "request"), u.First)
 		case u.Absent > 0 && f == accesslog.Cost:
-			rd.warn("the log has no cost for %s, so the policy's estimate is charged", count(u.Absent, "request"))
+			rd.warn("the log has no cost for %s, so the policy's estimate is charged", printable.Count(u.Absent, "request"))
 		case u.Absent > 0 && f == accesslog.Duration:
-			rd.warn("the log has no duration for %s, so a duration of 0 is assumed", count(u.Absent, "request"))
+			rd.warn("the log has no duration for %s, so a duration of 0 is assumed", printable.Count(u.Absent, "request"))
 		}
 	}
 	if mapsCost && !slices.Contains(rd.want, accesslog.Cost) && !slices.Contains(rd.want, accesslog.Dimension("cost")) {

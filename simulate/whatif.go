@@ -88,7 +88,7 @@ func Try(p policy.Recorded, excerpts []traffic.Excerpt, limit, burst int64, unti
 		return nil, ErrNoTraffic
 	}
 	if p.Limits[0].Spec.Algorithm == limiter.Adaptive {
-		w.Covered.Lacks("The replay keeps the adaptive limit at its configured value.")
+		w.Covered.Lacks("The replay keeps the adaptive rate limit at its configured value.")
 	}
 	s := newScript(keys, until.UnixNano())
 	now, err := s.refusals(p.Limits)

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"time"
 
+	"weir/internal/base/printable"
 	"weir/internal/capacity/overload"
 )
 
 // OverloadView says whether an adaptive limit is holding a pool's requests back, and why.
 type OverloadView struct {
-	State string `json:"state" doc:"The state of the adaptive limit: open (not limiting), starting (growing from the configured initial limit), testing (checking whether a limit helps), limiting, stalled (the servers are not answering) or refusing (the servers reject further requests)."`
+	State string `json:"state" doc:"The state of the adaptive concurrency limit: open (not limiting), starting (growing from the configured initial limit), testing (checking whether a limit helps), limiting, stalled (the servers are not answering) or refusing (the servers reject further requests)."`
 	Text  string `json:"text" doc:"Whether the pool is being limited and why, in plain words. The wording may change."`
 }
 
@@ -65,20 +66,17 @@ func describeSlowdown(s overload.Status) string {
 }
 
 func describeExempt(groups int) string {
-	switch groups {
-	case 0:
+	if groups == 0 {
 		return ""
-	case 1:
-		return " 1 path group is exempt."
 	}
-	return fmt.Sprintf(" %d path groups are exempt.", groups)
+	return " " + printable.Clause(groups, "path group is", "path groups are") + " exempt."
 }
 
 func atOnce(requests int) string {
 	if requests == 1 {
 		return "1 request at a time"
 	}
-	return fmt.Sprintf("%d requests at once", requests)
+	return printable.Count(requests, "request") + " at once"
 }
 
 func readableLatency(d time.Duration) string {

@@ -165,8 +165,8 @@ var floors = map[string][]string{
 	"usage/report":                  {"internal/base/backoff", "internal/base/printable", "internal/files/statefile", "internal/fleet/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"internal/billing/billtest":     {},
 	"internal/billing/subscription": {"internal/customer"},
-	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/base/system", "internal/base/backoff", "internal/match/expr", "internal/fleet/rpc", "internal/files/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
-	"usage/invoice":                 {"internal/customer", "internal/billing/subscription", "internal/match/expr", "config", "usage", "usage/report"},
+	"internal/billing":              {"internal/base/printable", "internal/customer", "internal/billing/subscription", "internal/base/system", "internal/base/backoff", "internal/match/expr", "internal/fleet/rpc", "internal/files/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"usage/invoice":                 {"internal/base/printable", "internal/customer", "internal/billing/subscription", "internal/match/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
@@ -183,7 +183,7 @@ var floors = map[string][]string{
 
 	"internal/billing/archive":  {"internal/files/filelock"},
 	"internal/billing/handover": {"internal/fleet/rpc", "cluster", "usage/books", "usage/filebooks"},
-	"internal/billing/proof":    {"internal/files/filelock", "internal/base/system", "internal/base/backoff", "internal/fleet/rpc", "internal/files/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+	"internal/billing/proof":    {"internal/base/printable", "internal/files/filelock", "internal/base/system", "internal/base/backoff", "internal/fleet/rpc", "internal/files/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
 	"gateway/internal/rls": {"config", "internal/net/http1", "internal/base/mono", "internal/base/printable", "google.golang.org/protobuf"},
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/base/printable"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"
@@ -187,7 +188,8 @@ func (s *lateSearch) search(ctx context.Context, month string) error {
 			"the usage store shows less usage for %s than was billed, and no credit is issued: %s", month, some(short)))
 	}
 	if n := s.unpriced(again.Unpriced) - s.unpriced(h.Statement.Unpriced); n > 0 {
-		s.findings = append(s.findings, notice(kindLate, "%d requests arrived late for %s, but that month's prices don't cover them", n, month))
+		s.findings = append(s.findings, notice(kindLate, "%s arrived late for %s, but that month's prices don't cover that usage",
+			printable.Count(n, "request"), month))
 	}
 	s.draft.header.Seen[month] = total
 	return nil
@@ -217,8 +219,9 @@ func (s *lateSearch) cannotPrice(ctx context.Context, month string, total usage.
 		s.findings = append(s.findings, notice(kindLate, "late usage for %s can no longer be determined: %v", month, refusal))
 	case total.Requests > billed.Requests || total.Units > billed.Units:
 		fix := "bill the late usage manually using weir usage --month " + month + ", and close this month with --allow-incomplete"
-		s.findings = append(s.findings, wrongSum(kindLate, fix, "%d requests and %d units arrived late for %s, and can't be priced: %v",
-			max(total.Requests-billed.Requests, 0), max(total.Units-billed.Units, 0), month, refusal))
+		s.findings = append(s.findings, wrongSum(kindLate, fix, "%s and %s arrived late for %s, and can't be priced: %v",
+			printable.Count(max(total.Requests-billed.Requests, 0), "request"), printable.Count(max(total.Units-billed.Units, 0), "unit"),
+			month, refusal))
 	case total != billed:
 		s.draft.header.Seen[month] = billed // what comes back is not late
 		s.findings = append(s.findings, notice(kindShort, "the usage store shows less usage for %s than was billed, and no credit is issued", month))

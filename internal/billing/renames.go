@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weir/config"
+	"weir/internal/base/printable"
 	"weir/usage"
 )
 
@@ -114,11 +115,12 @@ func (n naming) lostPrice(history []version, name, price string, requests int64)
 	names := func(p config.Price) bool { return slices.Contains(n.named(&p), name) }
 	if history[last].since.IsZero() && slices.ContainsFunc(history[last-1].Prices, names) {
 		return wrongSum(kindRenamed, "give all gateways the same configuration",
-			"the %s %s is configured on another gateway but not on this one, so its %d requests are not billed at the price %s",
-			n.by, name, requests, price)
+			"the %s %s is configured on another gateway but not on this one, so its %s not billed at the price %s",
+			n.by, name, printable.Clause(requests, "request is", "requests are"), price)
 	}
 	return wrongSum(kindRenamed, fmt.Sprintf("set %s to [%s] on that price", n.key, name),
-		"the %s %s no longer exists, so its %d requests are not billed at the price %s", n.by, name, requests, price)
+		"the %s %s no longer exists, so its %s not billed at the price %s",
+		n.by, name, printable.Clause(requests, "request is", "requests are"), price)
 }
 
 // followRenames returns a version's prices as if the renames that the current prices declare had always been declared.

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"weir/internal/base/printable"
 	"weir/usage/report"
 )
 
@@ -72,12 +73,8 @@ func period(from, to time.Time) string {
 
 // grouped writes a quantity with a narrow space between thousands, which no locale takes for a decimal mark.
 func grouped(n int64) string {
-	digits := strconv.FormatInt(n, 10)
 	if n > -10_000 && n < 10_000 {
-		return digits
+		return strconv.FormatInt(n, 10)
 	}
-	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
-		digits = digits[:i] + "\u202f" + digits[i:]
-	}
-	return digits
+	return printable.Grouped(n, "\u202f")
 }

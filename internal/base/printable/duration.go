@@ -17,11 +17,8 @@ func Duration(d time.Duration) string {
 		size time.Duration
 	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}}
 	for _, unit := range units {
-		if d == unit.size {
-			return "1 " + unit.name
-		}
-		if d >= 2*unit.size {
-			return fmt.Sprintf("%d %ss", d.Round(unit.size)/unit.size, unit.name)
+		if d == unit.size || d >= 2*unit.size {
+			return Count(d.Round(unit.size)/unit.size, unit.name)
 		}
 	}
 	return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())

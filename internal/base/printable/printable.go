@@ -1,5 +1,5 @@
 // Package printable escapes the characters that steer a terminal or reorder text, such as ESC and U+202E. Clients choose the
-// names of keys, and one name must not pass for another. The package also shortens lists of names and rounds durations.
+// names of keys, and one name must not pass for another. The package also writes lists, plurals, numbers and durations.
 package printable
 
 import (

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"time"
 
+	"weir/internal/base/printable"
 	"weir/usage/report"
 )
 
@@ -100,10 +100,7 @@ func (g *gap) amount() string {
 	if g.From.IsZero() {
 		when = "before " + g.To.Format(time.RFC3339)
 	}
-	requests := fmt.Sprintf("%d requests %s are", g.Requests, when)
-	if g.Requests == 1 {
-		requests = "1 request " + when + " is"
-	}
+	requests := printable.Clause(g.Requests, "request "+when+" is", "requests "+when+" are")
 	switch {
 	case g.Kind == kindCopied:
 		return "usage " + when + " may be too high"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -138,10 +139,7 @@ func (f *refusing) describeRoute() (text string) {
 }
 
 func countClients(n float64) string {
-	if n == 1 {
-		return "1 client"
-	}
-	return fmt.Sprintf("%.0f clients", n)
+	return printable.Count(int(math.RoundToEven(n)), "client")
 }
 
 // commonest returns the cause of refusals, or else of failures, whose clients weigh the most.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
+	"weir/internal/base/printable"
 	"weir/internal/files/textfile"
 )
 
@@ -141,7 +142,7 @@ func (f *follower[T]) list(ctx context.Context) error {
 		}
 		all = append(all, p.Items...)
 		if len(all) > maxObjects {
-			return fmt.Errorf("the namespace has more than %d %ss: delete those that are unused", maxObjects, f.Kind)
+			return fmt.Errorf("the namespace has more than %d %s: delete those that are unused", maxObjects, printable.Plural(f.Kind))
 		}
 		if p.Metadata.Continue == "" {
 			f.version = p.Metadata.ResourceVersion
@@ -162,10 +163,10 @@ func (f *follower[T]) getPage(ctx context.Context, query url.Values) (p page[T],
 	defer response.Body.Close()
 	body, err := textfile.ReadAll(response.Body, maxPage)
 	if err != nil {
-		return p, fmt.Errorf("reading the %ss: %w", f.Kind, err)
+		return p, fmt.Errorf("reading the %s: %w", printable.Plural(f.Kind), err)
 	}
 	if err := json.Unmarshal(body, &p); err != nil || p.Kind != f.Kind+"List" {
-		return p, fmt.Errorf("%s did not return a list of %ss: check that it is a Kubernetes API server", f.Access.Server, f.Kind)
+		return p, fmt.Errorf("%s did not return a list of %s: check that it is a Kubernetes API server", f.Access.Server, printable.Plural(f.Kind))
 	}
 	return p, nil
 }

@@ -141,7 +141,24 @@ func (d *day) bound(limit siteLimit, requests []span) int {
 	if limit.isRate && d.during(killed, span{requests[0].from, requests[len(requests)-1].to}) != nil {
 		most += limit.most
 	}
+	if limit.prefix == "/login" {
+		most += d.decidedLate(requests)
+	}
 	return most
+}
+
+// decidedLate returns how many of the requests weir's own count of late decisions can explain.
+func (d *day) decidedLate(requests []span) (n int) {
+	unexplained := slices.Clone(requests)
+	for _, r := range d.readings {
+		for range r.lateDecisions {
+			if i := slices.IndexFunc(unexplained, span{r.since, r.at}.overlaps); i >= 0 {
+				unexplained = slices.Delete(unexplained, i, i+1)
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // mayCountSeparately reports whether s meets an edit that only some gateways have, or a gateway that is lost but not declared dead.
@@ -252,6 +269,7 @@ func TestJudgeDay(t *testing.T) {
 	}
 	failures, logins := views(100, pageView{isInnocent: true, status: 503}), views(6, pageView{path: "/login", status: 200})
 	silent, alarmed := []reading{{at: time.Minute}}, []reading{{at: time.Minute, problems: []string{"x"}}}
+	late, lateAfterwards := []reading{{at: 9 * time.Second, lateDecisions: 1}}, []reading{{since: 9 * time.Second, at: time.Minute, lateDecisions: 1}}
 	for name, c := range map[string]struct {
 		day  day
 		kind eventKind
@@ -262,6 +280,9 @@ func TestJudgeDay(t *testing.T) {
 		"more failures":         {day{weir: failures, nginx: failures[:87]}, began, "3"},
 		"a few more failures":   {day{weir: failures, nginx: failures[:88], readings: alarmed}, began, ""},
 		"a sixth login":         {day{weir: logins}, stopped, "4"},
+		"a late login":          {day{weir: logins, readings: late}, stopped, ""},
+		"two logins, one late":  {day{weir: views(7, logins[0]), readings: late}, stopped, "4"},
+		"late only afterwards":  {day{weir: logins, readings: lateAfterwards}, stopped, "4"},
 		"logins after a kill":   {day{weir: logins}, killed, ""},
 		"logins without end":    {day{weir: views(21, logins[0])}, killed, "4"},
 		"failures after a hang": {day{weir: failures, nginx: slices.Repeat(failures[:1], 200)}, hung, "3"},

@@ -2,6 +2,7 @@ package robustness
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -49,6 +50,9 @@ type reading struct {
 	gateway  string
 	peakMiB  int
 	problems []string
+
+	since         time.Duration // time of the process's previous reading
+	lateDecisions int           // decisions that it has counted as late since then
 }
 
 func (s *site) sides() []*side { return []*side{s.weir, s.nginx} }
@@ -188,6 +192,7 @@ var peakResident = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
 // watch reads the status and the memory of g's process, until it ends.
 func (s *site) watch(g *gateway) {
 	pid := g.cmd.Process.Pid
+	since, lateBefore := s.history.now(), 0
 	s.load.clients.Go(func() {
 		for s.goesOn(2 * time.Second) {
 			process, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -201,6 +206,12 @@ func (s *site) watch(g *gateway) {
 			}
 			kB, _ := strconv.Atoi(string(peak[1]))
 			r := reading{at: s.history.now(), gateway: g.name, peakMiB: kB >> 10}
+			if late, err := g.lateDecisions(); err == nil {
+				r.since = since
+				r.lateDecisions = late - lateBefore
+				since = r.at
+				lateBefore = late
+			}
 			for _, a := range alarms {
 				r.problems = append(r.problems, a.subject+": "+a.detail)
 			}
@@ -209,4 +220,24 @@ func (s *site) watch(g *gateway) {
 			s.mu.Unlock()
 		}
 	})
+}
+
+var lateDecisionsSample = regexp.MustCompile(`(?m)^weir_cluster_late_decisions_total (\d+)$`)
+
+// lateDecisions returns how many decisions g's process has made without a peer's answer.
+func (g *gateway) lateDecisions() (int, error) {
+	resp, err := client.Get("http://" + g.admin + "/metrics")
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err
+	}
+	sample := lateDecisionsSample.FindSubmatch(metrics)
+	if sample == nil {
+		return 0, fmt.Errorf("%s has no weir_cluster_late_decisions_total", g)
+	}
+	return strconv.Atoi(string(sample[1]))
 }

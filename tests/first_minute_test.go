@@ -79,21 +79,26 @@ func (term terminal) occupy(address string) (ln net.Listener) {
 	return ln
 }
 
-// runDocumentedCalls runs the API calls of docs/admin.md and the README, as printed.
+// curlCall matches a call at the start of a line. A backslash or a quoted argument continues it on the next one.
+var curlCall = regexp.MustCompile(`(?m)^(?:\$ curl|curl localhost:8080)(?:'[^']*'|\\\n|.)*`)
+
+// runDocumentedCalls runs the four API calls of docs/admin.md as printed, and again with the README's call in place of the first.
 func (term terminal) runDocumentedCalls() {
 	term.t.Helper()
 	const strictCurl = `curl() { command curl --fail-with-body "$@"; }; `
-	calls := regexp.MustCompile(`(?m)^\$ (curl (?:.*\\\n)*.*)`).FindAllStringSubmatch(readPage(term.t, "../docs/admin.md"), -1)
-	if len(calls) < 4 {
-		term.t.Fatalf("docs/admin.md has %d calls, want at least 4", len(calls))
+	inManual := curlCall.FindAllString(readPage(term.t, "../docs/admin.md"), -1)
+	inReadme := curlCall.FindAllString(readPage(term.t, "../README.md"), -1)
+	if len(inManual) < 4 || len(inReadme) != 1 {
+		term.t.Fatalf("docs/admin.md has %d calls and the README %d, want at least 4, and 1", len(inManual), len(inReadme))
 	}
-	for _, call := range calls {
-		term.run(strictCurl+call[1], 0)
+	for _, first := range []string{inManual[0], inReadme[0]} {
+		term.run(strictCurl+strings.TrimPrefix(first, "$ "), 0, `"high"`)
+		for _, call := range inManual[1:] {
+			term.run(strictCurl+strings.TrimPrefix(call, "$ "), 0)
+		}
+		term.run("curl -s localhost:8080/api/v1/metrics", 0, "user:12345", "api-rate-limit")
+		term.run("weir policies delete api-rate-limit", 0)
 	}
-	term.run("curl -s localhost:8080/api/v1/metrics", 0, "user:12345", "api-rate-limit")
-	term.run("weir policies delete api-rate-limit", 0)
-	term.run(strictCurl+regexp.MustCompile(`(?m)^curl localhost:8080.*`).FindString(readPage(term.t, "../README.md")), 0)
-	term.run("weir policies delete api-rate-limit", 0)
 }
 
 func TestFirstRun(t *testing.T) {

@@ -86,7 +86,8 @@ var curlCall = regexp.MustCompile(`(?m)^(?:\$ curl|curl localhost:8080)(?:'[^']*
 func (term terminal) runDocumentedCalls() {
 	term.t.Helper()
 	const strictCurl = `curl() { command curl --fail-with-body "$@"; }; `
-	inManual := curlCall.FindAllString(readPage(term.t, "../docs/admin.md"), -1)
+	_, section, _ := strings.Cut(readPage(term.t, "../docs/admin.md"), "## Three gateways and the admin API")
+	inManual := curlCall.FindAllString(section, -1)
 	inReadme := curlCall.FindAllString(readPage(term.t, "../README.md"), -1)
 	if len(inManual) < 4 || len(inReadme) != 1 {
 		term.t.Fatalf("docs/admin.md has %d calls and the README %d, want at least 4, and 1", len(inManual), len(inReadme))

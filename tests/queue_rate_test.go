@@ -52,6 +52,39 @@ func TestLongQueueKeepsItsRateBesideTheLastRelease(t *testing.T) {
 	}
 }
 
+// TestLongSharedQueueFigures records a table for `make bench-queues`: four quiet tenants share a vendor's rate with a flood.
+func TestLongSharedQueueFigures(t *testing.T) {
+	need.Long(t)
+	const rate, settle, end = 50, 5 * time.Second, 20 * time.Second
+	const config = `backpressure: {queue: {by: user}}
+policies: [{name: vendor, scope: cluster, algorithm: leaky_bucket, limit: %d, burst: 100, action: queue, max_wait: 2s, order: %s}]`
+	for _, order := range []string{"arrival", "fair"} {
+		t.Run(order, func(t *testing.T) {
+			steadily(t, func(r *trial) {
+				var gateways []entrance
+				for _, w := range startFleet(t, 3, nil, fmt.Sprintf(config, rate, order)).nodes {
+					gateways = append(gateways, entrance{addr: w.addr("web")})
+				}
+				tenant := func(name string, rate float64) ask {
+					return ask{who: name, fields: []string{"X-User: " + name}, rate: constantly(rate), to: gateways}
+				}
+				c := &crowd{patience: 5 * time.Second, asks: []ask{tenant("flood", 10*rate)}}
+				quiet := numbered("quiet-", 4)
+				for _, name := range quiet {
+					c.asks = append(c.asks, tenant(name, 5))
+				}
+				r.load(c, end)
+
+				used, got := c.goodput(settle, end)/rate, c.sent(settle, end, quiet...)
+				r.row("A shared rate's queue", "`order` | the limit's rate in use | the other tenants' requests served | their median wait",
+					"`"+order+"`", share(used), share(got.served()), whole(got.p50))
+				r.expect(used >= 0.9 && used <= 1.06, "%s of the rate is in use, want about all", share(used))
+				r.expect(order != "fair" || got.served() >= 0.95, "%s of the quiet tenants' requests are served, want 95 %%", share(got.served()))
+			})
+		})
+	}
+}
+
 // A call of a critical request overtakes the queue, although its own route has no priority.
 func TestFairQueueServesAnInheritedPriorityFirst(t *testing.T) {
 	t.Parallel()

@@ -110,6 +110,40 @@ routes: [{name: poll, match: {path: /poll}, pool: api, hold: request}, {name: al
 // A page makes three calls to a service that can serve half the pages. Without service_calls, almost none is served in time.
 func TestFloodDoesNotCascade(t *testing.T) {
 	t.Parallel()
+	got := floodShop(t, withServiceCalls, 160)
+	if got.useful < got.done*3/4 || got.useful == 0 || got.unpaid > 1 {
+		t.Errorf("%d of %d calls were for served pages, and %d checkouts failed; want three quarters, and at most 1", got.useful, got.done, got.unpaid)
+	}
+}
+
+// TestLongCascadeFigures records a table for `make bench-queues`.
+func TestLongCascadeFigures(t *testing.T) {
+	need.Long(t)
+	const pages = 400
+	useful := map[string]float64{}
+	for _, c := range []struct{ name, setting string }{{"without `service_calls`", ""}, {"with `service_calls`", withServiceCalls}} {
+		got := floodShop(t, c.setting, pages)
+		useful[c.setting] = float64(got.useful) / got.capacity
+		record(t, "Calls between services", "weir | the service's capacity that reaches clients | checkouts served",
+			c.name, share(useful[c.setting]), share(1-float64(got.unpaid)/(pages/10)))
+	}
+	if with, without := useful[withServiceCalls], useful[""]; with < 0.75 || without > with/2 {
+		t.Errorf("%s of the capacity reaches clients, and %s without service_calls; want three quarters, and under half of that", share(with), share(without))
+	}
+}
+
+const withServiceCalls = "service_calls: {listeners: [inner]}"
+
+// shopResult counts what happened after the warm-up of floodShop.
+type shopResult struct {
+	capacity     float64 // calls that the stock service could have served
+	done, useful int64   // calls that it has served, and those for pages that reached their client
+	unpaid       int64   // checkouts that failed
+}
+
+// floodShop asks a shop for twice the pages that its stock service can serve.
+func floodShop(t *testing.T, setting string, pages int) shopResult {
+	t.Helper()
 	const workers, callTime, calls = 4, 100 * time.Millisecond, 3
 	inner := freeAddr(t)
 	services := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 200}}
@@ -130,7 +164,6 @@ func TestFloodDoesNotCascade(t *testing.T) {
 	})
 	w := startWeir(t, base+`
 listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
-service_calls: {listeners: [inner]}
 pools:
   - {name: shop, endpoints: [{address: "@shop"}], connections: {max: 200, on_disconnect: finish}}
   - {name: stock, endpoints: [{address: "@stock"}], connections: {max: 4}}
@@ -138,18 +171,20 @@ routes:
   - {name: stock, match: {path: /stock, listeners: [inner]}, pool: stock}
   - {name: pay, match: {path: /pay}, pool: shop, priority: critical}
   - {name: pages, pool: shop}
-`, map[string]string{"inner": inner, "shop": shop.addr, "stock": stock.addr})
+`+setting, map[string]string{"inner": inner, "shop": shop.addr, "stock": stock.addr})
 
 	clients := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 	defer clients.CloseIdleConnections()
-	const warmUp, pages = 160, 160
+	const warmUp = 160
 	var served, unpaid atomic.Int64
 	var all sync.WaitGroup
 	var workBefore int64
+	var begin time.Time
 	for i := range warmUp + pages {
 		time.Sleep(calls * callTime / workers / 2)
 		if i == warmUp {
 			workBefore = work.Load()
+			begin = time.Now()
 		}
 		path := "/"
 		if i%10 == 0 {
@@ -166,10 +201,9 @@ routes:
 			}
 		})
 	}
+	capacity := workers * float64(time.Since(begin)) / float64(callTime)
 	all.Wait()
-	if useful, done := calls*served.Load(), work.Load()-workBefore; useful < done*3/4 || useful == 0 || unpaid.Load() > 1 {
-		t.Errorf("%d of %d calls were for served pages, and %d checkouts failed; want three quarters, and at most 1", useful, done, unpaid.Load())
-	}
+	return shopResult{capacity: capacity, done: work.Load() - workBefore, useful: calls * served.Load(), unpaid: unpaid.Load()}
 }
 
 // TestLongPriorityCrossesNodeServices sends a request over three hops, through services with OpenTelemetry's default settings.

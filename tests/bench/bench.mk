@@ -12,16 +12,12 @@ bench-tools: optimized
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
-bench bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
+bench bench-sizing bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
 # These benchmarks write the published reports.
 
 bench: bench-tools ## CPU per request for many workloads, latency and memory, compared with nginx and haproxy → docs/bench/edge.md (about 20 min, or 35 with BEFORE=commit or binary, which prints the workloads that changed)
 	$(BENCH) edge -rounds 6 -duration 3s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
-
-bench-cores: $(if $(WEIR_BIN),,optimized) ## requests a second on 1, 2, 4 and more cores, compared with nginx; needs wrk and h2load → docs/bench/cores.md (about 2 min for each number of cores)
-	cd tests/bench && $(GO) build -o ../../$(BENCH) .
-	$(BENCH) cores -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 3 -duration 4s -out docs/bench/cores.md $(BENCHFLAGS)
 
 bench-locks: ## time for each request under the locks that a whole gateway or fleet shares, for docs/sizing.md (about 1 min)
 	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./internal/fleet/keyowner ./internal/fleet/permits ./shaping ./gateway/upstream
@@ -29,15 +25,19 @@ bench-locks: ## time for each request under the locks that a whole gateway or fl
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 
-bench-policies: bench-tools ## changes and checks with up to 10,000 stored policies, beside the last release → docs/bench/policies.md (about 5 min)
-	$(BENCH) policies -before "$(or $(BEFORE),$(firstword $(RELEASES)))" -out docs/bench/policies.md $(BENCHFLAGS)
+bench-policies: bench-tools ## changes and checks with up to 10,000 stored policies → docs/bench/policies.md (about 2 min; BEFORE=commit also prints that one's table)
+	$(BENCH) policies -before "$(BEFORE)" -out docs/bench/policies.md $(BENCHFLAGS)
 
 bench-fleet: bench-tools ## what gateways with shared limits admit → docs/bench/fleet.md (about 8 min)
 	WEIR_BIN="$(CURDIR)/bin/weir" $(BENCH) fleet -out docs/bench/fleet.md $(BENCHFLAGS)
 
-bench-redis: $(if $(WEIR_BIN),,optimized) ## Redis's CPU per decision, compared with c18e349 and redis_rate → docs/bench/redis.md (about 3 min)
+bench-queues: $(if $(WEIR_BIN),,build) ## calls between services under a flood, and tenants in a shared rate's queue → docs/bench/queues.md (about 5 min)
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
-	$(BENCH) redis -weir "$(or $(WEIR_BIN),bin/weir)" -before "$(or $(BEFORE),c18e349)" -duration 3s -out docs/bench/redis.md $(BENCHFLAGS)
+	WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(BENCH) queues -rounds 3 -out docs/bench/queues.md $(BENCHFLAGS)
+
+bench-redis: $(if $(WEIR_BIN),,optimized) ## Redis's CPU per decision, compared with redis_rate → docs/bench/redis.md (about 3 min)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) redis -weir "$(or $(WEIR_BIN),bin/weir)" -before "$(BEFORE)" -duration 3s -out docs/bench/redis.md $(BENCHFLAGS)
 
 bench-sizing: $(if $(WEIR_BIN),,optimized) ## CPU, memory and traffic of 3 to 100 gateways → docs/sizing.md (about 8 min; WEIR_BIN=binary skips the build)
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
@@ -77,6 +77,10 @@ soak-overload: ## priorities, fairness and bandwidth at full length, with their 
 bench-instructions: deps-instructions $(if $(WEIR_BIN),,build) | bin/ ## instructions for each request, by package and function; fails if they are 2 % above the last release → bin/instructions.md (about 4 min)
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 	$(BENCH) instructions -weir "$(or $(WEIR_BIN),bin/weir)" -before "$(or $(BEFORE),$(firstword $(RELEASES)))" -out bin/instructions.md $(BENCHFLAGS)
+
+bench-cores: $(if $(WEIR_BIN),,optimized) | bin/ ## requests a second on 1, 2, 4 and more cores, compared with nginx; needs wrk and h2load → bin/cores.md (about 2 min for each number of cores)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) cores -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 3 -duration 4s -out bin/cores.md $(BENCHFLAGS)
 
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → bin/control.md (about 4 min)
 	$(BENCH) control -out bin/control.md $(BENCHFLAGS)

@@ -37,19 +37,10 @@ func coresTable(name string, rows []coresRow) string {
 func coresMethod(opt *options, available int) string {
 	return fmt.Sprintf(`## Method
 
-This machine has %d cores. Each gateway runs alone on the stated number, and the load generators and the upstream share the other half.
-A gateway gets second hardware threads only when it has all physical cores of its half. Each figure is the median of %d × %s, with
-%d requests in flight for each core, up to %d. Scaling is the rate divided by that of the first row.
-
-Only a row that is limited by **its CPU** shows what the gateway can do. A row that is limited by the load generator is a lower bound.
-**Waiting** means that neither side was %.0f%% busy, so look for a lock or for other work on the machine.
-
-Both gateways limit each client and add the same headers. In the fleet, weir also shares a sliding window and the pool's permits with
-two idle peers, which run on the load's cores. nginx runs alone there, with its local limit. For gRPC, each generator is one client.
+This machine has %d cores. Each figure is the median of %d × %s, with %d requests in flight for each core, up to %d.
+docs/bench/cores.md describes the method, and how to read the tables.
 
 - %s
 - %s
-
-Repeat with `+"`make bench-cores`. To choose the rows, add `BENCHFLAGS=\"-cores 1,8,24 -scenarios get,grpc\"`"+`.
-`, available, opt.rounds, opt.duration, connsPerCore, mostConns, 100*saturated, versionOfLeg(opt, "weir"), versionOfLeg(opt, "nginx"))
+`, available, opt.rounds, opt.duration, connsPerCore, mostConns, versionOfLeg(opt, "weir"), versionOfLeg(opt, "nginx"))
 }

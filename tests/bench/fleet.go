@@ -1,11 +1,6 @@
 package main
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"strings"
-)
+import "context"
 
 // fleetTests are the tests that the report is made of.
 const fleetTests = "^TestFleet(EverydayLimits|OwnerFailures|SpendsAQuotaExactly)$|^TestFleetAccuracy$/^exact$"
@@ -14,7 +9,7 @@ const fleetTests = "^TestFleet(EverydayLimits|OwnerFailures|SpendsAQuotaExactly)
 const fleetColumns = 6
 
 // fleetSections are in the order of the report. The tests record a section's table under its title.
-var fleetSections = []struct{ title, about string }{
+var fleetSections = []section{
 	{failedAssertions, "These test assertions failed in this run."},
 	{"Everyday limits", "Each cell shows how many requests passed, for 20 new clients in each round. " +
 		"A bucket refills during a long burst, so the test bounds each client by the time that its requests took."},
@@ -36,20 +31,8 @@ gateways. Parentheses show the range if the rounds differed. [Sizing](../sizing.
 Repeat with ` + "`make bench-fleet`. `make soak-fleet`" + ` also measures partitions, packet loss and ` + "`sharing: approximate`" + `.
 `
 
-// runFleet measures what gateways with shared limits admit. It writes the report even if a test fails.
+// runFleet measures what gateways with shared limits admit.
 func runFleet(ctx context.Context, opt *options) error {
-	tables, failed := runRounds(ctx, opt, []string{"-run=" + fleetTests}, "WEIR_FLEET_FULL=1")
-	if len(tables) == 0 {
-		return errors.Join(failed, errors.New("nothing was measured"))
-	}
-	var b strings.Builder
-	b.WriteString(heading(opt, "Shared limits across a fleet"))
-	for _, s := range fleetSections {
-		if t := findTable(tables, s.title); t != nil {
-			t.keepColumns(fleetColumns)
-			fmt.Fprintf(&b, "## %s\n\n%s\n\n%s\n", s.title, s.about, t.markdown())
-		}
-	}
-	fmt.Fprintf(&b, fleetMethod, opt.rounds)
-	return errors.Join(failed, publish(opt, b.String()))
+	r := testReport{title: "Shared limits across a fleet", tests: fleetTests, sections: fleetSections, method: fleetMethod, columns: fleetColumns}
+	return r.run(ctx, opt, "WEIR_FLEET_FULL=1")
 }

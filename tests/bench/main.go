@@ -3,6 +3,7 @@
 //	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
 //	bench cores   requests a second on 1, 2, 4 and more cores, beside nginx
 //	bench instructions  instructions for each request, by package and function, beside an earlier weir
+//	bench queues  calls between services under a flood, and tenants in a shared rate's queue
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
 //	bench policies  CPU and memory for changes and checks, with 100 to 10,000 stored policies
 //	bench pgo     a CPU profile of weir under the loads of edge, for profile-guided optimisation
@@ -74,7 +75,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|cores|instructions|reload|policies|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
+var errUsage = errors.New("usage: bench edge|cores|instructions|reload|policies|fleet|queues|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -120,6 +121,8 @@ func run(ctx context.Context, args []string) error {
 		return runEdge(ctx, opt)
 	case "cores":
 		return runCores(ctx, opt)
+	case "queues":
+		return runQueues(ctx, opt)
 	case "instructions":
 		return runInstructions(ctx, opt)
 	case "handshakes":

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -53,31 +54,37 @@ type policyFigures struct {
 	startedMiB, changedMiB           float64
 }
 
-// runPolicies measures what stored policies cost, for weir and an earlier binary.
+// runPolicies measures what stored policies cost. An earlier binary's table goes only to the terminal.
 func runPolicies(ctx context.Context, opt *options) error {
-	binaries := [][2]string{{"this commit", opt.weir}}
 	if opt.before != "" {
-		binaries = append(binaries, [2]string{filepath.Base(opt.before), opt.before})
-	}
-	var b strings.Builder
-	b.WriteString(heading(opt, "Many policies") + policiesMethod + "\n")
-	b.WriteString("| Policies | weir | POST, ms | Edit, ms | Reload, ms | Start, ms | Check, µs | MiB after the start | MiB after the changes |\n")
-	b.WriteString("|---|---|--:|--:|--:|--:|--:|--:|--:|\n")
-	for _, scale := range policyScales {
-		for _, binary := range binaries {
-			if scale == tooManyQuotas && binary[1] == opt.before {
-				continue
-			}
-			f, err := measurePolicies(ctx, binary[1], scale)
-			if err != nil {
-				return fmt.Errorf("%s with %d %s: %w", binary[0], scale.count, scale.kind, err)
-			}
-			fmt.Fprintf(&b, "| %d %s | %s | %d | %d | %d | %d | %d | %.0f | %.0f |\n", scale.count, scale.kind, binary[0],
-				f.post.Milliseconds(), f.edit.Milliseconds(), f.reload.Milliseconds(), f.start.Milliseconds(), f.check.Microseconds(),
-				f.startedMiB, f.changedMiB)
+		scales := slices.DeleteFunc(slices.Clone(policyScales), func(s policyScale) bool { return s == tooManyQuotas })
+		table, err := policiesTable(ctx, opt.before, scales)
+		if err != nil {
+			return fmt.Errorf("the earlier build: %w", err)
 		}
+		fmt.Printf("The earlier build:\n\n%s\n", table)
 	}
-	return publish(opt, b.String())
+	table, err := policiesTable(ctx, opt.weir, policyScales)
+	if err != nil {
+		return err
+	}
+	return publish(opt, heading(opt, "Many policies")+policiesMethod+"\n"+table)
+}
+
+func policiesTable(ctx context.Context, binary string, scales []policyScale) (string, error) {
+	var b strings.Builder
+	b.WriteString("| Policies | POST, ms | Edit, ms | Reload, ms | Start, ms | Check, µs | MiB after the start | MiB after the changes |\n")
+	b.WriteString("|---|--:|--:|--:|--:|--:|--:|--:|\n")
+	for _, scale := range scales {
+		f, err := measurePolicies(ctx, binary, scale)
+		if err != nil {
+			return "", fmt.Errorf("%d %s: %w", scale.count, scale.kind, err)
+		}
+		fmt.Fprintf(&b, "| %d %s | %d | %d | %d | %d | %d | %.0f | %.0f |\n", scale.count, scale.kind,
+			f.post.Milliseconds(), f.edit.Milliseconds(), f.reload.Milliseconds(), f.start.Milliseconds(), f.check.Microseconds(),
+			f.startedMiB, f.changedMiB)
+	}
+	return b.String(), nil
 }
 
 const policiesMethod = `One gateway has the policies in its control store, one for each customer. Each condition tests the method and then the key.

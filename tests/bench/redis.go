@@ -50,13 +50,10 @@ type redisLeg struct {
 
 // runRedis compares the CPU that Redis spends on a decision.
 func runRedis(ctx context.Context, opt *options) error {
-	if opt.before == "" {
-		return errors.New("bench redis needs -before")
-	}
 	var b strings.Builder
 	b.WriteString(heading(opt, "Redis's CPU per decision"))
-	b.WriteString("Written by `make bench-redis`. The earlier weir is release c18e349.\n\n")
-	b.WriteString("| Redis | Algorithm | weir, µs | Earlier weir, µs | Ratio | redis_rate, µs |\n|---|---|--:|--:|--:|--:|\n")
+	b.WriteString("Written by `make bench-redis`.\n\n")
+	b.WriteString("| Redis | Algorithm | weir, µs | redis_rate, µs |\n|---|---|--:|--:|\n")
 	for _, mode := range []string{"standalone", "cluster"} {
 		if err := measureRedis(ctx, opt, mode, &b); err != nil {
 			return err
@@ -80,8 +77,12 @@ func measureRedis(ctx context.Context, opt *options, mode string, rows *strings.
 		return err
 	}
 	defer r.close()
+	binaries := []string{opt.weir, ""} // The empty one stands for redis_rate.
+	if opt.before != "" {
+		binaries = append(binaries, opt.before)
+	}
 	var legs []*redisLeg
-	for _, binary := range []string{opt.weir, opt.before, ""} {
+	for _, binary := range binaries {
 		server, client, err := r.startRedis(ctx, mode)
 		if err != nil {
 			return err
@@ -102,8 +103,10 @@ func measureRedis(ctx context.Context, opt *options, mode string, rows *strings.
 			}
 		}
 		last := func(leg int) []float64 { return legs[leg].micros[len(legs[leg].micros)-opt.rounds:] }
-		fmt.Fprintf(rows, "| %s | `%s` | %.0f | %.0f | **%.2f** | %.0f |\n", mode, algorithm, stats.Of(last(0)).Median,
-			stats.Of(last(1)).Median, stats.Of(pairwise(last(0), last(1), over)).Median, stats.Of(last(2)).Median)
+		fmt.Fprintf(rows, "| %s | `%s` | %.0f | %.0f |\n", mode, algorithm, stats.Of(last(0)).Median, stats.Of(last(1)).Median)
+		if opt.before != "" {
+			fmt.Print(comparedWithEarlier(mode+" "+algorithm, last(0), last(2)))
+		}
 	}
 	return nil
 }

@@ -202,7 +202,7 @@ func largeConfig(listen, admin, upstream, version int) string {
 func renderReload(opt *options, rate float64, startUp time.Duration, rounds []reloadFigures) string {
 	var b strings.Builder
 	m := machine.This()
-	fmt.Fprintf(&b, "# Reload under load\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
+	fmt.Fprintf(&b, "# Reload under load\n\n%s, %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Release(opt.repo),
 		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
 	fmt.Fprintf(&b, "The gateway has %d routes and %d policies. It serves %.0f requests/s on %d connections while its configuration is "+
 		"replaced and reloaded with `POST /api/v1/config/reload`. Each version changes every tenth route and every policy. "+

@@ -18,8 +18,8 @@ func wrkVersion() string {
 // heading is a report's title, with when and where it was measured.
 func heading(opt *options, title string) string {
 	m := machine.This()
-	return fmt.Sprintf("# %s\n\n%s, commit %s. %s, %s, %s. Load average before the run: %s.\n\n",
-		title, time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore)
+	return fmt.Sprintf("# %s\n\n%s, %s. %s, %s, %s. Load average before the run: %s.\n\n",
+		title, time.Now().UTC().Format(time.DateOnly), machine.Release(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore)
 }
 
 // publish prints a report, and writes it to the file of -out.

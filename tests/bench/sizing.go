@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"weir/tests/bench/machine"
 )
 
 const (
@@ -52,6 +54,13 @@ func runSizing(ctx context.Context, opt *options) error {
 		return err
 	}
 	s := sizing{real: map[realCase]*realCost{}, perRequest: map[string][]float64{}}
+	edge, err := os.ReadFile(filepath.Join(opt.repo, "docs/bench/edge.md"))
+	if err != nil {
+		return err
+	}
+	if s.getSeconds, err = getSecondsIn(string(edge), machine.This().CPU); err != nil {
+		return err
+	}
 	for _, size := range realSizes {
 		for _, saves := range []bool{false, true} {
 			if err := s.measure(ctx, opt, size, saves); err != nil {

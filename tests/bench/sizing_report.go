@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +23,7 @@ var realSizes = []int{3, fittedSize}
 type sizing struct {
 	real       map[realCase]*realCost
 	perRequest map[string][]float64 // CPU seconds at full load, by route and round
+	getSeconds float64              // CPU of a GET, from the report of `make bench`
 	simulated  []simulatedCost
 }
 
@@ -110,8 +113,8 @@ func (s *sizing) sections(opt *options) map[string]string {
 		"window":   s.windowTable(),
 		"fleet":    s.fleetTable(),
 		"match":    s.matchTable(),
-		"run": fmt.Sprintf("Measured on %s at commit %s: %s, %s, %s.\nFigures are medians of %d rounds. A round on a real fleet lasts %v.\n",
-			time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, machine.Build(opt.weir),
+		"run": fmt.Sprintf("Measured on %s with %s: %s, %s, %s.\nFigures are medians of %d rounds. A round on a real fleet lasts %v.\n",
+			time.Now().UTC().Format(time.DateOnly), machine.Release(opt.repo), m.CPU, m.Kernel, machine.Build(opt.weir),
 			opt.rounds, opt.duration),
 	}
 }
@@ -163,15 +166,17 @@ func (s *sizing) windowTable() string {
 // fleetCores returns the cores that all gateways together use at highRate, with a million clients.
 func (s *sizing) fleetCores(limit string, gateways int) float64 {
 	sharing := s.estimate(s.find(limit, gateways, 1_000_000, highRate)).cores
-	return highRate*medianOf(s.perRequest["local"]) + float64(gateways)*sharing
+	return highRate*s.getSeconds + float64(gateways)*sharing
 }
 
 func (s *sizing) fleetTable() string {
 	text := "| Gateways | Local limit | Shared rate | Shared quota | Quota in Redis: gateways + Redis |\n|--:|--:|--:|--:|--:|\n"
-	cores := func(name string) float64 { return highRate * medianOf(s.perRequest[name]) }
+	local := highRate * s.getSeconds
+	calls := highRate * medianOf(pairwise(s.perRequest["redis"], s.perRequest["local"], minus))
+	server := highRate * medianOf(s.perRequest["redis server"])
 	for _, n := range []int{3, 10, 30, 100} {
 		text += fmt.Sprintf("| %d | %.1f | %.1f | %.1f | %.1f + %.1f |\n",
-			n, cores("local"), s.fleetCores("rate", n), s.fleetCores("quota", n), cores("redis"), cores("redis server"))
+			n, local, s.fleetCores("rate", n), s.fleetCores("quota", n), local+calls, server)
 	}
 	return text
 }
@@ -203,4 +208,16 @@ func fillSections(page string, sections map[string]string) (string, error) {
 		page = before + begin + "\n" + text + "\n" + end + after
 	}
 	return page, nil
+}
+
+var getRow = regexp.MustCompile(`(?m)^\| GET, \d+ connections \| ([\d.]+) \|`)
+
+// getSecondsIn returns the CPU of a GET from the report of `make bench`, which must have run on the processor cpu.
+func getSecondsIn(report, cpu string) (float64, error) {
+	row := getRow.FindStringSubmatch(report)
+	if row == nil || !strings.Contains(report, cpu) {
+		return 0, fmt.Errorf("edge.md has no GET that was measured on %s: run make bench first", cpu)
+	}
+	micros, err := strconv.ParseFloat(row[1], 64)
+	return micros / 1e6, err
 }

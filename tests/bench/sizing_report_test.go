@@ -16,7 +16,7 @@ func TestSizingArithmetic(t *testing.T) {
 			{10, "local", true}:  {cores: one(0.02), bytes: one(0)},
 			{10, "quota", true}:  {cores: one(0.07), bytes: one(0)},
 		},
-		perRequest: map[string][]float64{"local": one(50e-6)},
+		getSeconds: 50e-6,
 		simulated: []simulatedCost{
 			{Limit: "quota", Gateways: 10, Clients: 10_000, Rate: 1000, Cores: one(0.01), Messages: one(200), Bytes: one(20_000)},
 			{Limit: "quota", Gateways: 30, Clients: 1e6, Rate: 100_000, Cores: one(0.2), Messages: one(600), Bytes: one(1e6)},
@@ -48,5 +48,15 @@ func TestFillSections(t *testing.T) {
 	}
 	if _, err := fillSections(page, map[string]string{"y": "new\n"}); err == nil {
 		t.Error("a section without markers was accepted")
+	}
+}
+
+func TestSizingTakesTheGETFromTheSameProcessor(t *testing.T) {
+	const report = "A CPU, 2 cores.\n| GET with a log | 40.0 | 1 |\n| GET, 64 connections | 25.0 | 24.0 |\n"
+	if got, err := getSecondsIn(report, "A CPU, 2 cores"); got != 25e-6 || err != nil {
+		t.Errorf("got %v and %v, want 25 µs", got, err)
+	}
+	if _, err := getSecondsIn(report, "Another CPU, 2 cores"); err == nil {
+		t.Error("the report of another processor was accepted")
 	}
 }

@@ -22,8 +22,8 @@ const (
 func render(opt *options, tables []*table) string {
 	var b strings.Builder
 	m := machine.This()
-	fmt.Fprintf(&b, "# weir's limiter compared with other Go limiters\n\n%s, commit %s. %s, %s, %s. %s. Load average before the run: %s (a quiet machine "+
-		"is below 0.5; results vary more on a busy one).\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS,
+	fmt.Fprintf(&b, "# weir's limiter compared with other Go limiters\n\n%s, %s. %s, %s, %s. %s. Load average before the run: %s (a quiet machine "+
+		"is below 0.5; results vary more on a busy one).\n\n", time.Now().UTC().Format(time.DateOnly), machine.Release(opt.repo), m.CPU, m.Kernel, m.OS,
 		ownBuild(), opt.loadBefore)
 	fmt.Fprintf(&b, "## Nanoseconds per decision\n\nThe figures are medians of %d rounds, with the range in parentheses.\n\n%s\n", opt.rounds, comparison(tables))
 	for _, note := range failures(tables) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 )
@@ -84,6 +85,11 @@ func Build(path string, deps ...string) string {
 		}
 	}
 	return strings.Join(said, ", ")
+}
+
+// Release names the version of the tree in dir, with its commit.
+func Release(dir string) string {
+	return fmt.Sprintf("weir %s (%s)", Version(filepath.Join(dir, "packaging/version.sh")), Commit(dir))
 }
 
 // Commit names the revision of the tree in dir, with "+" if files differ from it.

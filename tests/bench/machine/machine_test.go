@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,6 +51,12 @@ func TestBuild(t *testing.T) {
 	}
 	if got := Build("/etc/hostname"); got != "no build information" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestRelease(t *testing.T) {
+	if got := Release("../../.."); !regexp.MustCompile(`^weir \d+\.\d+\.\d+(-dev)? \(.+\)$`).MatchString(got) {
+		t.Errorf("got %q, want the version and the commit", got)
 	}
 }
 

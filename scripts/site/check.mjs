@@ -66,4 +66,7 @@ test('a search has the right page among its first three results', () => {
   assert.equal(worker.search('cors')[0][0].location, 'docs/proxying.html#cors');
   assert.equal(worker.search('cores')[0][0].location, 'docs/sizing.html#many-cores');
   assert.equal(worker.search(':*(').length, 0);
+  for (const query of ['cors xylophone', 'how do I use cors']) {
+    assert.equal(worker.search(query)[0][0].location, 'docs/proxying.html#cors', query);
+  }
 });

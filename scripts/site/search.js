@@ -5,6 +5,7 @@
 /** @typedef {Entry & {score: number, terms: object}} Result The page, or its best section, as the theme shows it. */
 
 const MAX_RESULTS = 30;
+const PHRASE_WEIGHT = 2; // Two words in a row count this many times more, on top of their own scores.
 
 // The types of the theme's messages.
 const SETUP = 0;
@@ -16,6 +17,9 @@ const BACKGROUND = /^(?!docs\/)|^docs\/(adr\/|bench\/|(api|cli|config|metrics|fe
 
 // These only look like plurals. Upper case keeps them apart from stems, such as that of "cores".
 const ACRONYMS = new Set(['cors', 'https']);
+
+// These words only make a question. Some are rare in a manual, and would outweigh the question's subject.
+const FILLERS = /\b(a|an|are|can|do|does|for|how|i|in|is|my|of|on|the|to|what|when|where|which|why|with)\b/gi;
 
 /** @type {Map<string, Section[]>} The sections of each page. The first has the page's title and introduction. */
 const pages = new Map();
@@ -53,14 +57,40 @@ function scoreTerm(section, term) {
 }
 
 /**
- * Scores a query in a section, which must have all its words. The whole phrase counts far more than separate words.
+ * Returns the query's words with shares that add up to 1. A rare word has a large share, and one that no page has is left out.
+ * @param {string[]} words
+ * @returns {Map<string, number>}
+ */
+function weigh(words) {
+  const sections = [...pages.values()].flat();
+  const rarities = new Map();
+  for (const word of words) {
+    const found = sections.filter(section => scoreTerm(section, word) > 0).length;
+    if (found > 0) rarities.set(word, Math.log(1 + sections.length / found));
+  }
+  const total = [...rarities.values()].reduce((sum, rarity) => sum + rarity, 0);
+  return new Map([...rarities].map(([word, rarity]) => [word, rarity / total]));
+}
+
+/**
+ * Scores a query in a section. Words count more if they stand together as in the query, and each missing word lowers the score.
  * @param {Section} section
- * @param {string} phrase
+ * @param {Map<string, number>} shares The result of weigh.
  * @returns {number}
  */
-function scoreSection(section, phrase) {
-  const weakestWord = Math.min(...phrase.split(/(?= )/).map(word => scoreTerm(section, word)));
-  return scoreTerm(section, phrase) + weakestWord / 10;
+function scoreSection(section, shares) {
+  const words = [...shares];
+  let score = 0;
+  let coverage = 0;
+  for (const [i, [word, share]] of words.entries()) {
+    const alone = scoreTerm(section, word);
+    score += share * alone;
+    if (alone > 0) coverage += share;
+    if (i === 0) continue;
+    const [previous, previousShare] = words[i - 1];
+    score += PHRASE_WEIGHT * (previousShare + share) * scoreTerm(section, previous + word);
+  }
+  return score * coverage ** 2;
 }
 
 /**
@@ -69,11 +99,11 @@ function scoreSection(section, phrase) {
  * @returns {Result[][]}
  */
 function search(query) {
-  const phrase = normalize(query);
-  if (!phrase) return [];
+  const subject = normalize(query.replace(FILLERS, '')) || normalize(query);
+  const shares = weigh(subject.match(/ \S+/g) ?? []);
   const results = [];
   for (const [path, sections] of pages) {
-    const scores = sections.map(section => scoreSection(section, phrase));
+    const scores = sections.map(section => scoreSection(section, shares));
     scores[0] *= 1.5; // The introduction says what the page is about.
     const best = Math.max(...scores);
     if (best === 0) continue;

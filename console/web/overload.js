@@ -166,7 +166,8 @@ function AdaptiveLimits() {
     t('th.wide', 'Share of its limit'),
     ['Now', 'Configured', 'Lowered by'].map(label => t('th.num', label)),
   ];
-  return rows.length ? t('section', heading('Adaptive rate limits'), table('adaptive stacked', heads, rows), more) : null;
+  if (!rows.length) return null;
+  return t('section', heading('Adaptive rate limits'), table('adaptive stacked', heads, rows), more);
 }
 
 /** @param {Shaping[]} rules */

@@ -119,7 +119,7 @@ analytics: {interval: 1h}
 	if peak < 40 || peak > 130 {
 		t.Fatalf("the forecast is %v, want about 100", peak)
 	}
-	terminal{t: t, dir: t.TempDir()}.run("weir forecast --admin "+w.addr("admin"), 0, "pool api, with 1000 permits for each server", "Wed 01:00")
+	terminal{t: t, dir: t.TempDir()}.run("weir forecast --admin "+w.addr("admin"), 0, "pool api, with 1,000 permits for each server", "Wed 01:00")
 	query, manualsQuery := startPrometheus(t, []*weir{w}), codeBlocks(readPage(t, "../docs/scaling.md"), "promql")
 	eventually(t, 30*time.Second, "the manual's query follows the forecast", func() bool { return query(manualsQuery) == math.Ceil(peak/24) })
 }

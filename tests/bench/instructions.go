@@ -134,7 +134,9 @@ func (r *rig) startCountedFleet(ctx context.Context, binary, out string, _ setti
 	if err != nil {
 		return nil, err
 	}
-	web, admin, gossip := ports[:trio], ports[trio:2*trio], ports[2*trio:]
+	web := ports[:trio]
+	admin := ports[trio : 2*trio]
+	gossip := ports[2*trio:]
 	template, err := r.readmeFleetFile(ctx, binary)
 	if err != nil {
 		return nil, err
@@ -196,7 +198,7 @@ func (r *rig) readmeFleetFile(ctx context.Context, binary string) (string, error
 func replaceEach(text string, pairs ...string) (string, error) {
 	for pair := range slices.Chunk(pairs, 2) {
 		if !strings.Contains(text, pair[0]) {
-			return "", fmt.Errorf("the fleet's file no longer has %s", pair[0])
+			return "", fmt.Errorf("the fleet's file does not contain %s", pair[0])
 		}
 	}
 	return strings.NewReplacer(pairs...).Replace(text), nil

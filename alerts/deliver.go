@@ -65,6 +65,7 @@ func (n *Notifier) Use(receivers []Receiver, resolveAfter time.Duration) {
 	}
 	n.workers = nil
 	n.resolveAfter = resolveAfter
+	n.reconfigured.Store(!n.started.IsZero()) // Before Start, the conditions can't be read yet.
 	for _, r := range receivers {
 		w := gone[r.Name]
 		delete(gone, r.Name)

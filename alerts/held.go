@@ -9,11 +9,26 @@ type Held struct {
 	Since time.Time
 }
 
-// Holding returns the conditions of the last poll. Don't change the result.
+// Holding returns the conditions of the last poll, or of a new one if the configuration has changed since. Don't change the result.
 func (n *Notifier) Holding() []Held {
+	if n.reconfigured.Swap(false) {
+		n.poll()
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.holding
+}
+
+// poll reads the conditions and the silences, and returns when it did.
+func (n *Notifier) poll() time.Time {
+	n.polling.Lock()
+	defer n.polling.Unlock()
+	conditions, silences, now := n.options.Conditions(), n.options.Silences(), time.Now()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.observeLocked(conditions, silences, now)
+	n.holding = hold(n.holding, conditions, n.conditions, now)
+	return now
 }
 
 // hold returns the conditions with their beginnings, at most maxPerKind of a kind. A faint one holds only if it is among

@@ -14,3 +14,17 @@ func TestConditionIsTransientOnlyUntilItAlerts(t *testing.T) {
 		t.Error("it needs no attention although it alerts")
 	}
 }
+
+func TestHoldingFollowsAReloadAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		n := w.start("a")
+		w.pass(0, full("api"))
+		if held := n.Holding(); len(held) != 0 {
+			t.Errorf("polled without a reload: %v", held)
+		}
+		n.Use(nil, time.Second)
+		if held := n.Holding(); len(held) != 1 {
+			t.Errorf("after a reload: %v", held)
+		}
+	})
+}

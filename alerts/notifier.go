@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,7 +16,7 @@ const tick = time.Second
 type Options struct {
 	Name       string             // of this gateway
 	Path       string             // of the ledger; empty keeps it in memory
-	Conditions func() []Condition // polled every second by one goroutine
+	Conditions func() []Condition // polled every second and after a reload, by one goroutine at a time
 	Silences   func() []Silence
 	// AskAll calls Answer at the other gateways, and returns the replies that arrive. It is nil for a gateway that runs alone.
 	AskAll func(ctx context.Context, body []byte) [][]byte
@@ -31,6 +32,9 @@ type Notifier struct {
 	stop    func()
 	settled chan struct{} // a delivery has changed the ledger
 	tasks   sync.WaitGroup
+
+	polling      sync.Mutex
+	reconfigured atomic.Bool // a call of Use since the last call of Holding
 
 	disk    sync.Mutex
 	saved   []byte
@@ -88,10 +92,8 @@ func (n *Notifier) Start() {
 }
 
 func (n *Notifier) round() {
-	conditions, silences, now := n.options.Conditions(), n.options.Silences(), time.Now()
+	now := n.poll()
 	n.mu.Lock()
-	n.observeLocked(conditions, silences, now)
-	n.holding = hold(n.holding, conditions, n.conditions, now)
 	following := now.Sub(n.heard) < lease
 	n.mu.Unlock()
 	if following {

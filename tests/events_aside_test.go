@@ -136,8 +136,8 @@ func TestRetriedEventsAreDiscardedOrOutliveTheirSink(t *testing.T) {
 	const warning = "sink webhook:billing was removed but has undelivered events (1 in total)"
 	w.rewrite(t, "name: billing", "name: other")
 	w.ctl(t, "reload", 0, warning)
-	w.statusSays(warning, true) // The status has it after the next evaluation of the alert rules.
 	w.ctl(t, "status", 0, warning)
+	w.statusSays(warning, true)
 	w.ctl(t, "events set-aside --sink webhook:billing", 0, "sink removed", list.Retrying[1].Event.ID)
 
 	hook.refuses.Store("nothing at all")

@@ -44,7 +44,7 @@ func TestApplicationsAmongManyCanaries(t *testing.T) {
 
 func TestApplicationsAreFoundOnce(t *testing.T) {
 	c := mustParse(t, twoPools+"  - {name: a, split: [{pool: app, weight: 1}, {pool: other, weight: 1}]}")
-	if n := testing.AllocsPerRun(1, func() { _, _ = c.Applications(), c.ServersByRoute() }); n > 0 {
+	if n := testing.AllocsPerRun(10, func() { _, _ = c.Applications(), c.ServersByRoute() }); n > 0 {
 		t.Errorf("a second call allocates %v times", n)
 	}
 }

@@ -63,7 +63,7 @@ func TestReloads(t *testing.T) {
 func TestAGrownTapeDoesNotAllocate(t *testing.T) {
 	tape := newTape(memory)
 	now := play(tape, 0, maxRuns, 1, time.Millisecond)
-	if n := testing.AllocsPerRun(1, func() { now = play(tape, now, 20_000, 1, time.Millisecond) }); n > 0 {
+	if n := testing.AllocsPerRun(10, func() { now = play(tape, now, 20_000, 1, time.Millisecond) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

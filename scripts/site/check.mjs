@@ -57,6 +57,7 @@ test('a search has the right page among its first three results', () => {
     ['502', 'troubleshooting'],
     ['https', 'tls'],
     ['scope: cluster', 'cluster'],
+    ['pool_demand', 'scaling'],
   ]) {
     const results = worker.search(query).slice(0, 3);
     const got = results.map(([result]) => result.location.split('#')[0]);

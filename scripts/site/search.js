@@ -35,11 +35,12 @@ function stem(word) {
 
 /**
  * Returns the stems of the text's words, each after a space, so that a substring matches from the start of a word.
+ * Underscores separate words, so that a part of a name finds the name.
  * @param {string} text
  * @returns {string}
  */
 function normalize(text) {
-  const words = text.toLowerCase().match(/[\p{L}\p{N}_]+/gu) ?? [];
+  const words = text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
   return words.map(word => ` ${stem(word)}`).join('');
 }
 

@@ -201,5 +201,5 @@ func shown(d *request.Dimension, v string) string {
 		sum := sha256.Sum256([]byte(v))
 		return fmt.Sprintf("sha256:%x", sum[:6])
 	}
-	return printable.Cut(v, 100)
+	return strings.Clone(printable.Cut(v, 100)) // v points into the read buffer.
 }

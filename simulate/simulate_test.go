@@ -216,6 +216,14 @@ func TestReportsHideKeysAndEscapeText(t *testing.T) {
 	}
 }
 
+func TestClientsKeepTheirNamesInALongLog(t *testing.T) {
+	rows := "0 acme; 0 acme" + strings.Repeat("; 1 globex-incorporated", 100_000)
+	log := must(Read(nginx("$http_x_user_id", rows, "{limit: 1, dimensions: [user_id]}")))
+	if len(log.Senders) != 2 || log.Senders[0].Name != "acme" || log.Senders[1].Name != "globex-incorporated" {
+		t.Errorf("got %+v", log.Senders)
+	}
+}
+
 func TestBounds(t *testing.T) {
 	r := &Report{Requests: 1000, Totals: Totals{Refused: 2}}
 	for text, fails := range map[string]bool{"refused > 0.1%": true, "refused>0.2 %": false, "refused >= 2": true, "good_clients > 0": false, "requests < 5000": true} {

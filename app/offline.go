@@ -52,9 +52,11 @@ func Explain(conf *config.Config, q explain.Question) (*explain.Explanation, err
 	if err != nil {
 		return nil, err
 	}
+	const notProbed = "not probed"
 	for _, p := range e.Pools {
 		for i := range p.Endpoints {
-			p.Endpoints[i].State = "not probed"
+			p.Endpoints[i].State = notProbed
+			p.Endpoints[i].Verdict = notProbed
 		}
 	}
 	return e, nil

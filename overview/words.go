@@ -36,7 +36,10 @@ func span(d time.Duration) string {
 // sentences joins the parts that are not empty, and ends each with a period.
 func sentences(parts ...string) (text string) {
 	for _, p := range parts {
-		if p != "" {
+		switch {
+		case strings.HasSuffix(p, "?"):
+			text += " " + p
+		case p != "":
 			text += " " + strings.TrimSuffix(p, ".") + "."
 		}
 	}

@@ -136,7 +136,9 @@ func (b *Bill) mayPassBy(at int, due mono.Time) bool {
 
 // awaitUnits waits until use at, which has refused w, may have units. It returns at, or the result of a take that it had to make.
 func (b *Bill) awaitUnits(w *turns.Waiter, at int, due mono.Time, c Client) (refused int) {
-	u, retry, left := &b.uses[at], b.decisions()[at].Retry, due.Sub(mono.Now())
+	u := &b.uses[at]
+	retry := b.decisions()[at].Retry
+	left := due.Sub(mono.Now())
 	isKnown := retry != limiter.Soon && retry != limiter.Unknown
 	var opensAt mono.Time
 	if isKnown {

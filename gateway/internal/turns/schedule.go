@@ -192,7 +192,8 @@ func (l *line) spend(units int64) {
 	for units > 0 {
 		part := min(units, l.saved[0].units)
 		units -= part
-		if l.saved[0].units -= part; l.saved[0].units == 0 {
+		l.saved[0].units -= part
+		if l.saved[0].units == 0 {
 			l.saved = l.saved[1:]
 		}
 	}

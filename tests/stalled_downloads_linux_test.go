@@ -33,6 +33,7 @@ func kernelKiB(t *testing.T, filter string) (sum int) {
 func TestLongStalledDownloadsStayWithinTheSocketBuffers(t *testing.T) {
 	need.Long(t)
 	const downloads = 50
+	const segmentKiB = 64 // The kernel takes another whole segment while a buffer has any room.
 	file := make([]byte, 32<<20)
 	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(file)))
@@ -58,8 +59,8 @@ routes: [{name: all, pool: files}]
 		var least, usual, most int
 		_, err := fmt.Sscan(readPage(t, "/proc/sys/net/ipv4/"+setting), &least, &usual, &most)
 		noError(t, err)
-		if held == 0 || held > most>>10 {
-			t.Errorf("each holds %d KiB, want some, and at most the %d of %s", held, most>>10, setting)
+		if held == 0 || held > most>>10+segmentKiB {
+			t.Errorf("each holds %d KiB, want some, and at most the %d of %s and one segment", held, most>>10, setting)
 		}
 	}
 }

@@ -91,6 +91,17 @@ func TestHealthyStatusOmitsInternalSinks(t *testing.T) {
 	}
 }
 
+func TestStatusShowsWhatIsPendingBesideAFailingJournal(t *testing.T) {
+	report := statusReport{
+		Sinks:    []api.SinkView{{Name: "books", Pending: 3, LagSeconds: 1}},
+		Problems: []overview.Problem{{Kind: "journal", Level: overview.Serious}},
+	}
+	var out strings.Builder
+	if err := report.print(&out); err != nil || !strings.Contains(out.String(), "3 pending") {
+		t.Errorf("got %q and %v", out.String(), err)
+	}
+}
+
 func TestStatusPrintsACauseInsteadOfItsConsequences(t *testing.T) {
 	report := statusReport{Ready: true, Level: new(overview.Serious), Headline: "gw-2 is down"}
 	report.Problems = []overview.Problem{{Level: overview.Serious, Text: "gw-2 is down"}, {Level: overview.Serious, Text: "No majority"}}

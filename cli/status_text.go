@@ -9,6 +9,7 @@ import (
 	"weir/gateway/pool"
 	"weir/internal/api"
 	"weir/internal/base/printable"
+	"weir/internal/observe/finding"
 	"weir/internal/observe/sink"
 	"weir/overview"
 )
@@ -140,5 +141,6 @@ func (r *statusReport) isIdleInternal(s api.SinkView) bool {
 	const usualLag = time.Minute
 	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
 	isInternal := s.Name == sink.UsageStore || s.Name == "events"
-	return isInternal && keepsUp
+	isAboutJournal := func(p overview.Problem) bool { return p.Kind == finding.Journal.Name }
+	return isInternal && keepsUp && !slices.ContainsFunc(r.Problems, isAboutJournal)
 }

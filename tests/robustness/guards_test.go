@@ -63,7 +63,7 @@ func writeFiles(f *fleet) {
 	}
 }
 
-// expectStaffPath waits until all gateways protect f.staffPath, and checks that the status doesn't mention the route.
+// expectStaffPath waits until all gateways protect f.staffPath, and checks that the status asks for no action about the route.
 func (f *fleet) expectStaffPath() {
 	for _, g := range f.members {
 		eventually(f.t, g.name+" protects "+f.staffPath, func() bool {
@@ -72,10 +72,17 @@ func (f *fleet) expectStaffPath() {
 			resp.Body.Close()
 			return (resp.StatusCode == http.StatusForbidden) == (f.staffPath == wholeStaffPath)
 		})
-		var status struct{ Problems []struct{ Text, Why string } }
+		var status struct {
+			Problems []struct {
+				Text, Why string
+				Routine   bool
+			}
+		}
 		must(f.t, g.api("GET", "/api/v1/status", nil, &status))
-		if problems := fmt.Sprint(status.Problems); strings.Contains(problems, "route staff") {
-			f.t.Errorf("%s asks for attention: %s", g, problems)
+		for _, p := range status.Problems {
+			if !p.Routine && strings.Contains(p.Text+p.Why, "route staff") {
+				f.t.Errorf("%s asks for attention: %s. %s", g, p.Text, p.Why)
+			}
 		}
 	}
 }

@@ -1,17 +1,16 @@
 package explain
 
 import (
-	"fmt"
-	"strings"
-
 	"weir/config"
+	"weir/internal/base/printable"
 )
 
 // guardsOf describes what decides who may use a route, apart from the kinds of credentials.
 func guardsOf(c *config.Route) (guards []string) {
+	const shown = 3
 	add := func(what string, items []string) {
 		if len(items) > 0 {
-			guards = append(guards, what+" "+firstOf(items))
+			guards = append(guards, what+" "+printable.List(items, shown))
 		}
 	}
 	add("only on listener", c.Match.Listeners)
@@ -41,13 +40,4 @@ func guardsOf(c *config.Route) (guards []string) {
 	}
 	add("requires claim", claims)
 	return guards
-}
-
-// firstOf lists the first few items, and counts the others.
-func firstOf(items []string) string {
-	const shown = 3
-	if len(items) <= shown {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
 }

@@ -316,10 +316,7 @@ func compareLines(a, b lineKey) int {
 // some joins the first few of a list.
 func some(list []string) string {
 	const most = 5
-	if len(list) <= most {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
+	return printable.List(list, most)
 }
 
 // addLines appends lines to the invoices of a statement, and begins those that it lacks.

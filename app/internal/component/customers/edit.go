@@ -14,6 +14,7 @@ import (
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/base/duration"
+	"weir/internal/base/printable"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 )
@@ -179,11 +180,9 @@ func (a *allowances) checkPlan(plan string) error {
 // undefined says that this gateway has nothing of that name, and what it has.
 func undefined(what, name string, known []string, otherwise string) error {
 	const most = 30
-	advice := "use one of " + strings.Join(known[:min(len(known), most)], ", ")
+	advice := "use one of " + printable.List(known, most)
 	if len(known) == 0 {
 		advice = otherwise
-	} else if len(known) > most {
-		advice += fmt.Sprintf(" and %d more", len(known)-most)
 	}
 	return fmt.Errorf("this gateway has no %s %s: %s", what, api.Quote(name), advice)
 }

@@ -155,6 +155,7 @@ func findSuites() (map[string][]job, error) {
 	rehearsal.env = []string{"REHEARSALS=2", "SEED=7"} // Seed 8 has both gradient and Redis.
 	fleet := blackbox("-run=" + fleetTests)
 	fleet.env = []string{need.LongVariable + "=1"}
+	longBlackbox := blackbox("-run="+longTests, "-timeout=2h") // They take about an hour on two cores.
 	fasthttp := blackbox("-run=" + connectionTests)
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
 	portable := blackbox("-run=" + smokeTests)
@@ -175,7 +176,7 @@ func findSuites() (map[string][]job, error) {
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+slowSimulations+"|"+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTest + "|" + arm64Test)},
 		"fleet":      {fleet, robustness("1", "-run="+robustnessTests, "-parallel=4")},
-		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, owners, robustness("3")},
+		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, robustness("3")},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
 		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTest, "-count=1", "-parallel=10"}, binary: true}},

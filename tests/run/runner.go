@@ -33,8 +33,6 @@ const (
 	passesAlone = 2
 	// maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
 	maxFlaky = 4
-	// jobTimeout leaves room for the long black-box tests, which take about an hour on two cores.
-	jobTimeout = "2h"
 	// maxNamedSkips is how many skipped tests the summary names for each reason.
 	maxNamedSkips = 3
 )
@@ -121,7 +119,7 @@ func (r *runner) run(j job) {
 
 // command returns a call of go test.
 func (r *runner) command(j job, args []string) *exec.Cmd {
-	cmd := exec.Command("go", "test", "-json", "-vet=off", "-timeout="+jobTimeout) // make lint runs vet
+	cmd := exec.Command("go", "test", "-json", "-vet=off", "-timeout=45m") // make lint runs vet
 	cmd.Dir = j.dir
 	cmd.Stderr = os.Stderr
 	cmd.Env = append(cmd.Environ(), j.env...)

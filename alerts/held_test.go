@@ -24,7 +24,7 @@ func TestHoldingFollowsAReloadAtOnce(t *testing.T) {
 		}
 		n.Use(nil, time.Second)
 		if held := n.Holding(); len(held) != 1 {
-			t.Errorf("after a reload: %v", held)
+			t.Errorf("after a reload: got %v, want the full pool", held)
 		}
 	})
 }

@@ -22,6 +22,6 @@ routes: [{name: api, pool: api}]
 		t.Fatal(err)
 	}
 	if got := e.Pools[0].Endpoints[0]; got.State != "not probed" || got.Verdict != "not probed" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want the state and verdict \"not probed\"", got)
 	}
 }

@@ -98,7 +98,7 @@ func TestStatusShowsWhatIsPendingBesideAFailingJournal(t *testing.T) {
 	}
 	var out strings.Builder
 	if err := report.print(&out); err != nil || !strings.Contains(out.String(), "3 pending") {
-		t.Errorf("got %q and %v", out.String(), err)
+		t.Errorf("got %q and %v, want 3 pending", out.String(), err)
 	}
 }
 

@@ -220,7 +220,7 @@ func TestClientsKeepTheirNamesInALongLog(t *testing.T) {
 	rows := "0 acme; 0 acme" + strings.Repeat("; 1 globex-incorporated", 100_000)
 	log := must(Read(nginx("$http_x_user_id", rows, "{limit: 1, dimensions: [user_id]}")))
 	if len(log.Senders) != 2 || log.Senders[0].Name != "acme" || log.Senders[1].Name != "globex-incorporated" {
-		t.Errorf("got %+v", log.Senders)
+		t.Errorf("got %+v, want acme and globex-incorporated", log.Senders)
 	}
 }
 

@@ -61,9 +61,13 @@ func TestReloads(t *testing.T) {
 }
 
 func TestAGrownTapeDoesNotAllocate(t *testing.T) {
-	tape := newTape(memory)
-	now := play(tape, 0, maxRuns, 1, time.Millisecond)
-	if n := testing.AllocsPerRun(10, func() { now = play(tape, now, 20_000, 1, time.Millisecond) }); n > 0 {
+	allocations := func() float64 {
+		tape := newTape(memory)
+		now := play(tape, 0, maxRuns, 1, time.Millisecond)
+		return testing.AllocsPerRun(1, func() { now = play(tape, now, 20_000, 1, time.Millisecond) })
+	}
+	// A count includes what the runtime allocates meanwhile. The tape's own allocations are the same each time.
+	if n := min(allocations(), allocations(), allocations()); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

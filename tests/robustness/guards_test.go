@@ -74,13 +74,14 @@ func (f *fleet) expectStaffPath() {
 		})
 		var status struct {
 			Problems []struct {
-				Text, Why string
-				Routine   bool
+				Kind, Text, Why string
+				Routine         bool
 			}
 		}
 		must(f.t, g.api("GET", "/api/v1/status", nil, &status))
 		for _, p := range status.Problems {
-			if !p.Routine && strings.Contains(p.Text+p.Why, "route staff") {
+			isNote := p.Routine && p.Kind == "protection_lost"
+			if !isNote && strings.Contains(p.Text+p.Why, "route staff") {
 				f.t.Errorf("%s asks for attention: %s. %s", g, p.Text, p.Why)
 			}
 		}

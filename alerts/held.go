@@ -19,7 +19,7 @@ func (n *Notifier) Holding() []Held {
 	return n.holding
 }
 
-// poll reads the conditions and the silences, and returns when it did.
+// poll reads the conditions and the silences, and returns the time of the poll.
 func (n *Notifier) poll() time.Time {
 	n.polling.Lock()
 	defer n.polling.Unlock()

@@ -33,7 +33,7 @@ type Notifier struct {
 	settled chan struct{} // a delivery has changed the ledger
 	tasks   sync.WaitGroup
 
-	polling      sync.Mutex
+	polling      sync.Mutex  // for calls of Conditions; before mu in the lock order
 	reconfigured atomic.Bool // a call of Use since the last call of Holding
 
 	disk    sync.Mutex

@@ -141,6 +141,7 @@ func (r *statusReport) isIdleInternal(s api.SinkView) bool {
 	const usualLag = time.Minute
 	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
 	isInternal := s.Name == sink.UsageStore || s.Name == "events"
+	// While the journal fails, pending events are only in memory, so their number matters.
 	isAboutJournal := func(p overview.Problem) bool { return p.Kind == finding.Journal.Name }
 	return isInternal && keepsUp && !slices.ContainsFunc(r.Problems, isAboutJournal)
 }

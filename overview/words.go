@@ -33,7 +33,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }
 
-// sentences joins the parts that are not empty, and ends each with a period.
+// sentences joins the parts that are not empty, and ends each with a period unless it is a question.
 func sentences(parts ...string) (text string) {
 	for _, p := range parts {
 		switch {

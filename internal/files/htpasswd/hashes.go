@@ -5,11 +5,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	formats "github.com/tg123/go-htpasswd"
 	"golang.org/x/crypto/bcrypt"
-
-	"weir/internal/base/printable"
 )
 
 // At either limit, a check can take about ten seconds.
@@ -87,7 +86,10 @@ func Weakness(hashes map[string]string) string {
 		return ""
 	}
 	slices.Sort(users)
-	names := printable.List(users, shown)
+	names := strings.Join(users[:min(len(users), shown)], ", ")
+	if len(users) > shown {
+		names += fmt.Sprintf(" and %d more", len(users)-shown)
+	}
 	return "MD5 and SHA-1 hashes are easy to crack if the file leaks: use htpasswd -B -C 10 to set new passwords for " + names
 }
 

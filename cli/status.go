@@ -33,6 +33,7 @@ type statusReport struct {
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
 	grouped  []overview.Problem // Problems for people, or nil
+	unlisted []string           // outages that are too recent to be among Problems
 
 	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"` // the fleet's heaviest, by pool
 	Routes  []waits                      `json:"routes,omitempty"`  // those with recent requests
@@ -88,18 +89,34 @@ func (r *statusReport) extraWarnings() []string {
 	if len(r.Problems) == 0 || r.Problems[0].Kind == "" {
 		return r.Warnings
 	}
-	isOutage := func(p overview.Problem) bool { return p.Kind == finding.RedisDown.Name }
-	if r.Redis != nil && !r.Redis.Up && !slices.ContainsFunc(r.Problems, isOutage) {
-		return []string{redisDown + r.Redis.Error}
+	return r.unlisted
+}
+
+// addOutage keeps the warning of an outage, unless a problem of that kind reports it already.
+func (r *statusReport) addOutage(kind *finding.Kind, warning string) {
+	if !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return p.Kind == kind.Name }) {
+		r.unlisted = append(r.unlisted, warning)
 	}
-	return nil
+}
+
+// addStore adds the gateway's own view of the control store.
+func (r *statusReport) addStore(store api.ControlView) {
+	r.Warnings = append(r.Warnings, store.Warnings...)
+	if store.Backend == "raft" && store.Health == api.HealthAway {
+		return // Only the problems can tell whether the other members are just restarting.
+	}
+	for _, g := range store.Gateways {
+		if g.Self && g.Error != "" {
+			r.addOutage(finding.ControlStore, g.Error)
+		}
+	}
 }
 
 // heedWarnings keeps the headline from saying that all is well under a warning.
 func (r *statusReport) heedWarnings() {
-	if len(r.extraWarnings()) > 0 && r.Level != nil && *r.Level == overview.Well {
+	if extra := r.extraWarnings(); len(extra) > 0 && r.Level != nil && *r.Level == overview.Well {
 		r.Level = new(overview.Notable)
-		r.Headline = r.Warnings[0]
+		r.Headline = extra[0]
 	}
 }
 
@@ -153,7 +170,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if err != nil {
 		return err
 	}
-	r.Warnings = append(r.Warnings, store.Warnings...)
+	r.addStore(store)
 
 	sinks, err := callOptional(ctx, gw, api.GetSinks, api.None{})
 	if err != nil {
@@ -169,6 +186,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.Redis = &redis
 	if !redis.Up {
 		r.Warnings = append(r.Warnings, redisDown+redis.Error)
+		r.addOutage(finding.RedisDown, redisDown+redis.Error)
 	}
 	r.Warnings = append(r.Warnings, redis.EvictionWarnings()...)
 	return nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,6 +100,28 @@ func TestStatusShowsWhatIsPendingBesideAFailingJournal(t *testing.T) {
 	var out strings.Builder
 	if err := report.print(&out); err != nil || !strings.Contains(out.String(), "3 pending") {
 		t.Errorf("got %q and %v, want 3 pending", out.String(), err)
+	}
+}
+
+func TestStatusShowsANewOutageOfTheStoreBesideOtherProblems(t *testing.T) {
+	const outage = "the control store is unavailable: connection refused"
+	for _, c := range []struct {
+		backend, listed string
+		want            []string
+	}{
+		{"etcd", "pool_down", []string{outage}},
+		{"etcd", "control_store", nil},
+		{"raft", "pool_down", nil},
+	} {
+		report := statusReport{Problems: []overview.Problem{{Kind: c.listed}}}
+		report.addStore(api.ControlView{
+			Backend:  c.backend,
+			Health:   api.HealthAway,
+			Gateways: []api.ControlGateway{{Self: true, Error: outage}},
+		})
+		if got := report.extraWarnings(); !slices.Equal(got, c.want) {
+			t.Errorf("%s beside %s: got %q, want %q", c.backend, c.listed, got, c.want)
+		}
 	}
 }
 

@@ -93,6 +93,10 @@ func createNetwork() error {
 		"ip link set "+bridge+" up",
 		"ip route add "+serviceRange+" dev "+bridge,
 		"ip route add "+loadBalancerRange.String()+" dev "+bridge,
+		// A connection that comes before kube-proxy's rule must leave no conntrack entry, or a later one from its port bypasses the rule.
+		"nft add table ip unassigned",
+		"nft add chain ip unassigned output { type filter hook output priority filter ; }",
+		"nft add rule ip unassigned output ip daddr "+loadBalancerRange.String()+" reject",
 		"mount -t tmpfs none /run",
 		"mount --bind "+filepath.Join(dir, "resolv.conf")+" /etc/resolv.conf",
 	)

@@ -53,6 +53,7 @@ func TestWebhookThatRefusesEverythingIsDown(t *testing.T) {
 	}
 	w.awaitSinkMetric("weir_sink_up", 0)
 	w.awaitSinkMetric("weir_sink_pending", 3)
+	w.awaitStatus("sink webhook:billing is failing", true)
 	w.ctl(t, "status", 0, "sink webhook:billing is failing", "400", "unknown customer", "0 dropped")
 	w.ctl(t, "events set-aside", 0, "no events are set aside", "retrying", "unknown customer")
 	w.ctl(t, "events discard --all", 0, "0 discarded")

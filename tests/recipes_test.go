@@ -107,13 +107,16 @@ func (s *site) expectPenalty(request string, length time.Duration, fields ...str
 	}
 }
 
-const otherAddress = "X-Forwarded-For: 203.0.113.9"
+const (
+	officeAddress = "X-Forwarded-For: 198.51.100.1"
+	otherAddress  = "X-Forwarded-For: 203.0.113.9"
+)
 
 // crowd has innocent visitors behind one address do something at the same time.
 func (s *site) crowd(visitors int, visit func(i int, address string)) {
 	var all sync.WaitGroup
 	for i := range visitors {
-		all.Go(func() { visit(i, "X-Forwarded-For: 198.51.100.1") })
+		all.Go(func() { visit(i, officeAddress) })
 	}
 	all.Wait()
 }
@@ -201,9 +204,14 @@ policies:
   - {name: misses, dimensions: [ip], limit: 3, window: 1h, scope: cluster, cost: 0, settle: "response.status == 404 ? 1 : 0"}
 `, statusServer(t))
 	s.crowd(60, func(_ int, office string) { s.expect(30, "GET /images/%d", 200, 200, office) })
-	s.crowd(1, func(_ int, office string) {
-		s.expect(2, "GET /missing", 404, 404, office)
-		s.expect(3, "GET /", 200, 200, office)
+	s.expect(2, "GET /missing", 404, 404, officeAddress)
+
+	// A refund may leave out what refilled while its unit was held. That is back in milliseconds, but a lost unit takes 20 minutes.
+	time.Sleep(time.Second)
+	s.expect(3, "GET /", 200, 200, officeAddress)
+	s.expect(1, "GET /missing", 404, 404, officeAddress)
+	eventually(t, 5*time.Second, "the third miss uses up the limit", func() bool {
+		return s.send("GET /", officeAddress, "X-Status: 200").StatusCode == http.StatusTooManyRequests
 	})
 }
 

@@ -35,6 +35,28 @@ func TestPartThatArrivesAfterTheAuditCountsOnce(t *testing.T) {
 	})
 }
 
+// A gateway that is stopping still answers after it has closed its store.
+func TestImportedUsageIsLostOnlyIfAReadableStoreLacksIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, true)
+		retired := f.start("a", "")
+		importer := f.start("b", "")
+		auditor := f.start("c", "")
+		retired.serve("acme", 5)
+		retired.stop()
+		f.must(importer.keeper.Adopt(t.Context(), retired.dir))
+		auditor.expect("2026-12", "0 a:lost:5")
+
+		store, err := importer.keeper.Recorder.Books()
+		f.must(err)
+		f.must(filebooks.Export(t.Context(), retired.dir, store.(books.Inventory).Import))
+		auditor.expect("2026-12", "5")
+
+		importer.isUnreadable.Store(true)
+		auditor.expect("2026-12", "5 a:unreached:5 b:unreached:0")
+	})
+}
+
 // holdingRun returns a store that has the first records of a run of g2.
 func holdingRun(keeper string, records uint64) holding {
 	j := &books.Journal{Gateway: "g2", Taken: books.Numbers{{1, records}}, Ranges: []books.Range{{First: 1, Last: records}}}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +49,8 @@ type gateway struct {
 	reader    *report.Reader
 	handlers  sync.Map
 	end       func()
+
+	isUnreadable atomic.Bool
 }
 
 func (g *gateway) Running() []string {
@@ -102,6 +105,9 @@ func (f *fleet) start(name, dir string) *gateway {
 		HasBooks:  func() bool { return false },
 	})
 	held := func(ctx context.Context, names ...string) (books.Journals, error) {
+		if g.isUnreadable.Load() {
+			return nil, errors.New("the store is closed")
+		}
 		b, err := rec.Books()
 		if err != nil {
 			return nil, err

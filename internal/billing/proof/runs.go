@@ -183,7 +183,7 @@ func (e *evidence) absentImporter(r *run) *run {
 		if r == nil || r.Shared {
 			return nil
 		}
-		if !e.present(r) {
+		if !e.present(r) || e.unread[r.Dir] {
 			return r
 		}
 	}

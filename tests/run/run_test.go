@@ -35,6 +35,7 @@ func TestVerdicts(t *testing.T) {
 		{`if n == 0 { t.Fail() }`, nil, false, "FAILED:\n  m TestX"},
 		{`if n == 0 { t.Fail() }`, func(id testID) bool { return id.name != "TestX" }, false, "FAILED:\n  m TestX"},
 		{`if n%2 == 0 { t.Fail() }`, always, false, "again when run alone"},
+		{`if n == 0 { t.Fail() } else { t.SkipNow() }`, always, false, "again when run alone"},
 		{`if n == 0 { t.Error("wrong count: 7 passed") }`, always, false, "a wrong count"},
 		{`if n == 0 { panic("oops") }`, always, false, "oops"},
 		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, always, false, "last words"},
@@ -57,6 +58,30 @@ func TestVerdicts(t *testing.T) {
 		if green := r.summarize(); green != c.green || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: green is %v, want %v and %q in\n%s", c.body, green, c.green, c.want, &out)
 		}
+	}
+}
+
+func TestSecondRunCountsAfterASkipInAnEarlierSuite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a test binary")
+	}
+	dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
+		import ("os"; "testing")
+		func TestX(t *testing.T) {
+			runs, _ := os.ReadFile("runs")
+			os.WriteFile("runs", append(runs, 0), 0644)
+			switch len(runs) {
+			case 0: t.SkipNow()
+			case 1: t.Fail()
+			}
+		}`})
+	var out strings.Builder
+	r := &runner{out: &out}
+	for range 2 {
+		r.run(job{dir: dir, packages: []string{"."}, flags: []string{"-count=1"}, reruns: func(testID) bool { return true }})
+	}
+	if !r.summarize() || !strings.Contains(out.String(), "0 skipped, 1 flaky, 0 failures") {
+		t.Errorf("want a green run with one second run, got\n%s", &out)
 	}
 }
 

@@ -108,6 +108,7 @@ func (r *runner) run(j job) {
 			continue
 		}
 		fmt.Fprintf(r.out, "%s failed; it must now pass %d times in a row\n", id, passesAlone)
+		delete(r.skipped, id) // An earlier suite may have left the test to this one.
 		again, err := r.goTest(j, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", passesAlone), "-failfast", id.pkg}))
 		if _, skipped := r.skipped[id]; err != nil || len(again) > 0 || skipped {
 			r.failed = append(r.failed, id.String()+", and again when run alone")

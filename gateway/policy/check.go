@@ -411,17 +411,24 @@ func (b *Bill) peek(u use, n int64, now mono.Time) limiter.Decision {
 	return b.set.peekWithin(&b.delay, u, n, now)
 }
 
+// askStore returns what n units would get in Redis. It is false if Redis doesn't count u, or if it is down and u's key is not
+// known to be used up.
+func (s *Set) askStore(wait *delay, u *use, n int64) (d limiter.Decision, isAnswered bool) {
+	if !u.v.inStore() || s.store == nil {
+		return d, false
+	}
+	answers := []strict.Answer{{}}
+	ctx, cancel := wait.storeContext()
+	defer cancel()
+	if _, err := s.store.Peek(ctx, []strict.Ask{{Policy: u.v.strict, Key: u.key, N: n}}, answers); err == nil {
+		return answers[0].Decision, true
+	}
+	return u.stillUsedUp(&s.registry.usedUp, n)
+}
+
 func (s *Set) peekWithin(wait *delay, u use, n int64, now mono.Time) limiter.Decision {
-	if u.v.inStore() && s.store != nil {
-		answers := []strict.Answer{{}}
-		ctx, cancel := wait.storeContext()
-		defer cancel()
-		if _, err := s.store.Peek(ctx, []strict.Ask{{Policy: u.v.strict, Key: u.key, N: n}}, answers); err == nil {
-			return answers[0].Decision
-		}
-		if d, isRefused := u.stillUsedUp(&s.registry.usedUp, n); isRefused {
-			return d
-		}
+	if d, isAnswered := s.askStore(wait, &u, n); isAnswered {
+		return d
 	}
 	if u.v.exempt && u.v.uncounted {
 		return limiter.Decision{OK: true}

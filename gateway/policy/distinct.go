@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 
@@ -70,7 +71,18 @@ func isMarked(mark *use, d limiter.Decision) bool {
 
 // isCounted reports whether the value of u is counted already, as far as this gateway or the store knows.
 func (s *Set) isCounted(u, mark *use, now, storeDeadline mono.Time) bool {
-	return u.v.Limit != 0 && isMarked(mark, s.peekWithin(&delay{storeDeadline: storeDeadline}, *mark, 1, now))
+	if u.v.Limit == 0 {
+		return false
+	}
+	if d, isAnswered := s.askStore(&delay{storeDeadline: storeDeadline}, mark, 1); isAnswered {
+		return isMarked(mark, d)
+	}
+
+	// A peer may report that the count is full before it reports the mark. But it claims the mark earlier, and only after paying for
+	// the value, so the claim counts as the mark.
+	period := mark.v.limiter.Period(now)
+	period.Key = escrow.Key(mark.key)
+	return escrow.IsTaken(mark.v.counter.Table, &period)
 }
 
 // values is the part of a bill that counts different values.

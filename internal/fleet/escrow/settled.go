@@ -20,6 +20,25 @@ func (t *Table) Used(r *Request) int64 {
 	return used
 }
 
+// IsTaken reports whether the only unit of r.Key is spent, or claimed by a peer. A peer must claim a unit before it spends it, so
+// the claim arrives before the count. The claim of a silent peer stands until that peer is dropped, even beyond its period.
+//
+// The table's limit must be 1, so that it has no standing allowances. Overflow keys don't count. This is a function because package
+// limiter would export a method.
+func IsTaken(t *Table, r *Request) bool {
+	t.inherit(r)
+	s := t.shard(r.Key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.borrowLocked(r.Key)
+	defer e.release()
+	if e == nil {
+		return false
+	}
+	b := e.balance(t.terms.Load(), r)
+	return b.used > 0 || b.held > 0
+}
+
 func (t *Table) usedAndOpen(r *Request) (used, open int64) {
 	s := t.shard(r.Key)
 	s.mu.Lock()

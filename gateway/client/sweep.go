@@ -44,7 +44,7 @@ func (w *sweeper) hasSettled(parked int) bool {
 	if parked == 0 {
 		w.parkedNoted = 0
 	}
-	settled := parked <= w.parked && parked >= w.parkedNoted+max(manyIdle, w.parkedNoted/4)
+	settled := parked <= w.parked && parked >= w.parkedNoted+max(manyIdle, w.parkedNoted/8)
 	w.parked = parked
 	if settled {
 		w.parkedNoted = parked

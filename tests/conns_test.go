@@ -142,18 +142,19 @@ routes: [{name: all, pool: up}]
 	})
 }
 
-// TestIdleConnections holds 10,000 idle keep-alive connections: none takes more than 8 KiB or an upstream connection.
+// TestIdleConnections holds 10,000 idle keep-alive connections: none takes more than 4 KiB or an upstream connection.
+// It runs without huge pages, because those can add as much as 32 MiB, whatever the number of connections.
 func TestIdleConnections(t *testing.T) {
 	if testing.Short() || raced {
 		t.Skip("10,000 connections")
 	}
 	const n = 10000
 	u := newUpstream(t)
-	w := startWeir(t, base+`
+	w := startWeirAs(t, base+`
 listeners: [{name: web, address: "@web", limits: {connections: 20000, connections_per_ip: 20000, idle_timeout: 120s}}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 routes: [{name: all, pool: up}]
-`, map[string]string{"up": u.addr})
+`, map[string]string{"up": u.addr}, "env", "GODEBUG=disablethp=1", weirBin)
 	const request = "GET / HTTP/1.1\r\nHost: a.test\r\n\r\n"
 	for range 50 {
 		dial(t, w.addr("web")).ask(request)

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,10 +24,15 @@ func startNodeApp(t *testing.T, folder string, variables []string) string {
 	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
 }
 
+// installingNodeApp keeps a parallel test from taking a half-filled node_modules for a complete one.
+var installingNodeApp sync.Mutex
+
 func installNodeApp(t *testing.T, folder string) {
 	t.Helper()
 	need.Program(t, "node")
 	need.Program(t, "npm")
+	installingNodeApp.Lock()
+	defer installingNodeApp.Unlock()
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/"+folder+"/node_modules").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -298,8 +298,11 @@ policies:
 			}
 			eventually(t, 5*time.Second, name+" is settled", func() bool {
 				_, body := w.admin("POST", "/api/v1/explain", `{"url":"/","headers":{"x-tenant":"`+name+`"}}`)
-				explained := `(?s)"policy":\s*"` + name + `".*?"allowed":\s*` + fmt.Sprint(after > 0) + `,\s*"remaining":\s*(\d+)`
-				return number(body, explained) == after
+				explained := `"policy":\s*"` + name + `"[^}]*?"allowed":\s*` + fmt.Sprint(after > 0) + `,\s*"remaining":\s*(\d+)`
+
+				// The unit that a request takes to probe Redis returns in the background. Until then, the retry is one second.
+				isProbing := number(body, `"retry_after_ms":\s*(\d+)`) == 1000
+				return number(body, explained) == after && !isProbing
 			})
 		}
 		f("0", 200, 100, 100)

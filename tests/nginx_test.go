@@ -37,7 +37,7 @@ http {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
+		cmd.Process.Kill() // Without a master process, nginx can miss a SIGTERM that arrives just before it sleeps.
 		cmd.Wait()
 		if t.Failed() {
 			t.Logf("nginx's output:\n%s", log.String())

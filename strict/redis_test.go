@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,6 +47,8 @@ var (
 func freePort(t testing.TB) int {
 	ports.Lock()
 	defer ports.Unlock()
+	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
+	defer syscall.ForkLock.RUnlock()
 	for range 1000 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)

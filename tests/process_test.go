@@ -324,6 +324,8 @@ func init() { nextPort.Store(uint32(12000 + rand.IntN(16000))) }
 // freeAddr is a loopback address nobody listens on, outside the range of ephemeral ports, given out once.
 func freeAddr(t testing.TB) string {
 	t.Helper()
+	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
+	defer syscall.ForkLock.RUnlock()
 	l := listenFree(t)
 	l.Close()
 	return l.Addr().String()

@@ -223,6 +223,8 @@ var (
 // other black-box tests, so that it stays free while its gateway restarts.
 func freeAddr(t *testing.T) string {
 	t.Helper()
+	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
+	defer syscall.ForkLock.RUnlock()
 	for range 2000 {
 		addr := "127.0.0.1:" + strconv.Itoa(10000+(firstPort+int(portsUsed.Add(1)))%2000)
 		tcp, err := net.Listen("tcp", addr)

@@ -115,6 +115,8 @@ var (
 
 // freeAddr avoids the ports of outgoing connections and of the black-box tests, so the port stays free during a restart.
 func freeAddr(t testing.TB) string {
+	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
+	defer syscall.ForkLock.RUnlock()
 	for range 5000 {
 		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 2500+(firstPort+nextPort.Add(1))%5000)); err == nil {
 			l.Close()

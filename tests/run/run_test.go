@@ -85,6 +85,42 @@ func TestSecondRunCountsAfterASkipInAnEarlierSuite(t *testing.T) {
 	}
 }
 
+// go test attributes the stacks of a crash or timeout to the test that reported last, even if that test passed.
+func TestCrashShowsItsStacksAndTheUnfinishedTests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds test binaries")
+	}
+	for _, ending := range []string{"t.Log()", "t.SkipNow()", "t.Fail()"} {
+		dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
+			import ("runtime"; "testing")
+			var stuck = make(chan int)
+			func TestStuck(t *testing.T) {
+				t.Parallel()
+				t.Run("a", func(t *testing.T) { close(stuck); select {} })
+			}
+			func TestEnds(t *testing.T) {
+				t.Parallel()
+				<-stuck
+				withThisTest := runtime.NumGoroutine()
+				go func() {
+					for runtime.NumGoroutine() > withThisTest { runtime.Gosched() }
+					panic("oops")
+				}()
+				` + ending + "}"})
+		var out strings.Builder
+		r := &runner{out: &out}
+		r.run(job{dir: dir, packages: []string{"."}, flags: []string{"-count=1", "-parallel=2"}})
+		if r.summarize() {
+			t.Errorf("%s: the run is green", ending)
+		}
+		for _, want := range []string{"panic: oops", "m.TestEnds.func1()", "FAILED:\n  m ended during TestStuck, TestStuck/a\n"} {
+			if n := strings.Count(out.String(), want); n != 1 {
+				t.Errorf("%s: %q appears %d times in\n%s", ending, want, n, &out)
+			}
+		}
+	}
+}
+
 func TestSkipsAreGroupedByReason(t *testing.T) {
 	r := &runner{
 		skipped: map[testID]string{{"m", "Silent"}: "", {"m", "RanLater"}: "too slow"},

@@ -153,8 +153,10 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	if err != nil {
 		return nil, err
 	}
-	output := map[testID][]string{}   // of what is still running
-	lastLogged := map[testID]string{} // by each test and subtest
+	output := map[testID][]string{}    // of what is still running
+	lastLogged := map[testID]string{}  // by each test and subtest
+	lastEnded := map[string][]string{} // output of each package's last test, which includes a later crash or timeout
+	running := map[testID]bool{}       // subtests too
 	matched := false
 	for events := json.NewDecoder(stdout); events.More(); {
 		var e struct {
@@ -173,6 +175,12 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 		exact := testID{e.Package, e.Test}
 		if e.Test != "" {
 			matched = true
+			switch e.Action {
+			case "run", "cont":
+				running[exact] = true
+			case "pause", "pass", "fail", "skip":
+				delete(running, exact)
+			}
 			switch text := strings.TrimSpace(e.Output); {
 			case e.Key == need.TargetAttribute:
 				r.elsewhere[exact] = true
@@ -198,9 +206,12 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 
 		// A test has ended.
 		case name != "" && e.Action == "skip": // it has no time to note
+			lastEnded[id.pkg] = lines
 		case name != "":
 			r.seconds[id] = max(r.seconds[id], e.Elapsed)
+			lastEnded[id.pkg] = lines
 			if e.Action == "fail" {
+				delete(lastEnded, id.pkg)
 				text := strings.Join(lines, "")
 				fmt.Fprint(r.out, text)
 				failures = append(failures, id)
@@ -219,7 +230,8 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 				}
 			}
 			if !slices.Contains(lines, "FAIL\n") || !slices.ContainsFunc(failures, func(f testID) bool { return f.pkg == id.pkg }) {
-				fatal = fmt.Errorf("%s did not build, or did not end cleanly", id)
+				fmt.Fprint(r.out, strings.Join(lastEnded[id.pkg], ""))
+				fatal = uncleanEnd(id.pkg, running)
 			}
 		}
 		delete(output, id)
@@ -232,6 +244,21 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 		fatal = fmt.Errorf("go test %s found no test to run: correct its pattern in tests/run", strings.Join(args, " "))
 	}
 	return failures, fatal
+}
+
+// uncleanEnd describes a package whose test binary did not reach its end.
+func uncleanEnd(pkg string, running map[testID]bool) error {
+	var names []string
+	for id := range running {
+		if id.pkg == pkg {
+			names = append(names, id.name)
+		}
+	}
+	if len(names) == 0 {
+		return fmt.Errorf("%s did not build, or did not end cleanly", pkg)
+	}
+	slices.Sort(names)
+	return fmt.Errorf("%s ended during %s", pkg, strings.Join(names, ", "))
 }
 
 // logPosition matches the file and line that package testing puts before a message.

@@ -3,21 +3,21 @@ package escrow
 // Settled returns the count of r.Key that this node knows, without the open units of any node. It may exceed every limit.
 func (t *Table) Settled(r *Request) int64 {
 	t.inherit(r)
-	used, open := t.usedAndOpen(r)
+	b, open := t.balanceAndOpen(r)
 	if formers := t.formers.Load(); formers != nil {
 		for _, former := range *formers {
-			_, openThere := former.usedAndOpen(r)
+			_, openThere := former.balanceAndOpen(r)
 			open = add(open, openThere)
 		}
 	}
-	return max(0, used-open)
+	return max(0, b.used-open)
 }
 
 // Used returns the count of r.Key that this node knows, including open units.
 func (t *Table) Used(r *Request) int64 {
 	t.inherit(r)
-	used, _ := t.usedAndOpen(r)
-	return used
+	b, _ := t.balanceAndOpen(r)
+	return b.used
 }
 
 // IsTaken reports whether the only unit of r.Key is spent, or claimed by a peer. A peer must claim a unit before it spends it, so
@@ -27,27 +27,20 @@ func (t *Table) Used(r *Request) int64 {
 // limiter would export a method.
 func IsTaken(t *Table, r *Request) bool {
 	t.inherit(r)
-	s := t.shard(r.Key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.borrowLocked(r.Key)
-	defer e.release()
-	if e == nil {
-		return false
-	}
-	b := e.balance(t.terms.Load(), r)
+	b, _ := t.balanceAndOpen(r)
 	return b.used > 0 || b.held > 0
 }
 
-func (t *Table) usedAndOpen(r *Request) (used, open int64) {
+// balanceAndOpen returns the balance of r.Key and the open units of all nodes. Both are zero for an unknown key.
+func (t *Table) balanceAndOpen(r *Request) (b balance, open int64) {
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.borrowLocked(r.Key)
 	defer e.release()
 	if e == nil {
-		return 0, 0
+		return balance{}, 0
 	}
-	b := e.balance(t.terms.Load(), r)
-	return b.used, add(e.open, b.openAtPeer)
+	b = e.balance(t.terms.Load(), r)
+	return b, add(e.open, b.openAtPeer)
 }

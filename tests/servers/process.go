@@ -101,9 +101,16 @@ func (p *process) listens() bool {
 // Kill ends the server as kill -9 does, and waits until it is gone.
 func (p *process) Kill() { p.end(syscall.SIGKILL) }
 
+// end sends a signal and waits until the server is gone. A server that misses the signal is killed.
 func (p *process) end(signal syscall.Signal) {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Signal(signal)
+	if p.cmd == nil {
+		return
+	}
+	_ = p.cmd.Process.Signal(signal)
+	select {
+	case <-p.ended:
+	case <-time.After(30 * time.Second):
+		_ = p.cmd.Process.Kill()
 		<-p.ended
 	}
 }

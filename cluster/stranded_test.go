@@ -28,7 +28,9 @@ func TestJoinProblems(t *testing.T) {
 
 	second := start(t, "second", withKey(1), first.addr())
 	second.expectJoinProblem(t, "")
-	if err := first.Leave(time.Second); err != nil {
+	// The first answers a join before it adds the new member, and announces its departure only to members.
+	eventually(t, "the first knows the second", func() bool { return first.sees("first", "second") })
+	if err := first.Leave(20 * time.Second); err != nil {
 		t.Error(err)
 	}
 	eventually(t, "the first has left", func() bool { return second.member("first").State == Left })

@@ -389,9 +389,9 @@ func TestLateCostOutlastsACrashWhileTheStoreIsDown(t *testing.T) {
 	release()
 	request.Wait()
 	f.nodes[1].awaitBalance(t, 50, 10)
-	eventually(t, time.Minute, "another gateway has a copy of the report", func() bool {
-		_, err := os.Stat(filepath.Join(f.nodes[1].dir, "data", "late-costs.json"))
-		return err == nil
+	eventually(t, time.Minute, "another gateway has a copy of the final cost", func() bool {
+		reports, _ := os.ReadFile(filepath.Join(f.nodes[1].dir, "data", "late-costs.json")) // Earlier reports may come first.
+		return strings.Contains(string(reports), `"settled":40`)
 	})
 	f.nodes[0].kill()
 	store.Start()

@@ -75,9 +75,14 @@ func TestRefusedEventIsSetAsideAndSentAgain(t *testing.T) {
 	t.Parallel()
 	const path = "/api/v1/events/set-aside"
 	w, hook := startWithPickyHook(t, `"subject":"bad`)
-	for _, tenant := range []string{"bad-1", "bad-2", "good"} {
-		w.exceedPlan(tenant)
-	}
+	w.exceedPlan("bad-1")
+	w.exceedPlan("bad-2")
+	// The good event could overtake bad-2, whose refusal would then look like an outage.
+	eventually(t, 40*time.Second, "both events have been refused", func() bool {
+		_, retrying := w.admin("GET", path, "")
+		return strings.Contains(retrying, "bad-1") && strings.Contains(retrying, "bad-2")
+	})
+	w.exceedPlan("good")
 	w.awaitSinkMetric("weir_sink_set_aside", 2)
 	w.awaitSinkMetric("weir_sink_up", 1)
 	eventually(t, 10*time.Second, "the alert", w.alertsShow("events_set_aside"))

@@ -103,6 +103,31 @@ func TestRoomyServerLosesNothing(t *testing.T) {
 	}
 }
 
+// The route's last responses are late, as they would be at the start of a queue.
+func TestRouteThatSlowsAndThenHangsIsNoOverload(t *testing.T) {
+	t.Parallel()
+	slowing := mixAsk("users", "side", "550ms", 0, 0)
+	slowing.rate = func(at time.Duration) float64 {
+		if at < mixChange-200*time.Millisecond || at > mixChange {
+			return 0
+		}
+		return 30
+	}
+	steadily(t, func(r *trial) {
+		up := serve(t, answerAfterWork)
+		w := startWeir(t, base+fmt.Sprintf(mixConfig, "http1", up.addr)+recommendedBackpressure("local"), nil)
+		c := &crowd{addr: w.addr("web"), patience: 10 * time.Second, asks: []ask{
+			mixAsk("users", "main", "200ms", 20, 20),
+			mixAsk("users", "side", "200ms", 20, 0),
+			slowing,
+			mixAsk("hung", "side", "1m", 0, 20),
+		}}
+		r.load(c, mixEnd)
+		r.expectAllServed(c, "users")
+		r.expect(!strings.Contains(w.log.String(), "to=limiting"), "the pool was limited")
+	})
+}
+
 // TestRoomyServerWithWatches opens 25 gRPC streams a second beside short requests of the same route. All are served.
 func TestRoomyServerWithWatches(t *testing.T) {
 	t.Parallel()

@@ -56,6 +56,31 @@ func TestHealthyServerIsNeverLimited(t *testing.T) {
 	}
 }
 
+// Its last responses before the hang are late, as they would be at the start of a queue.
+func TestGroupThatSlowsAndThenHangsLimitsNoOther(t *testing.T) {
+	before := flow{group: 1, to: 10, rate: 20, work: 200 * ms}
+	slowing := flow{group: 1, from: 9.8, to: 10, rate: 20, work: 600 * ms}
+	hanging := flow{group: 1, from: 10, rate: 20, work: time.Hour, timeout: 2 * time.Second, bypasses: true}
+	for seed := range uint64(seeds) {
+		wantOnly(t, newServer(5000, seed, pages, before, slowing, hanging).runUntil(40), Open)
+	}
+}
+
+// The other group has workers of its own, so it stays prompt as it would beside a hang.
+func TestTimeoutsBesideAPromptGroupAreLimited(t *testing.T) {
+	elsewhere := flow{group: 1, rate: 40, work: 100 * ms, bypasses: true}
+	impatient := flow{rate: 100, work: 100 * ms, timeout: 500 * ms}
+	for _, workers := range []int{8, 4, 2} {
+		for seed := range uint64(seeds) {
+			s := newServer(20, seed, elsewhere, impatient).runUntil(10)
+			s.workers = workers
+			if s.runUntil(15); s.isOpen() {
+				t.Errorf("%d workers, seed %d: the pool is open after the rules %v", workers, seed, s.rules)
+			}
+		}
+	}
+}
+
 func TestFullServerIsFound(t *testing.T) {
 	for name, flows := range map[string][]flow{
 		"after calm traffic":        {pages, flood},

@@ -50,6 +50,9 @@ func (c *Controller) watch(grp *group, r *Request) {
 		if !s.isAlarming(c.now) || (!r.Answered && !s.isLosing()) {
 			continue
 		}
+		if s == &grp.streak && c.hangsAlone(grp, r) {
+			continue
+		}
 		s.demanded = s.demanded || c.traffic.hasRisen(c.calm.steady)
 		s.keptPace = c.traffic.recentEnds.rate() > c.traffic.usualArrivals.rate()
 		if s.isFlat(float64(c.inFlight), c.now) {
@@ -59,6 +62,13 @@ func (c *Controller) watch(grp *group, r *Request) {
 			return
 		}
 	}
+}
+
+// hangsAlone reports whether r has timed out because its group hangs, even if a few late responses came first. A queue would have
+// slowed those until they neared the timeout, or else would have delayed the other costly groups too.
+func (c *Controller) hangsAlone(grp *group, r *Request) bool {
+	halfway := r.sent().Add(r.Latency / 2)
+	return !r.Answered && grp.streak.slowest < r.Latency/2 && c.costly.overtaken > halfway
 }
 
 // relearn takes the latency of the streak s for the usual one.

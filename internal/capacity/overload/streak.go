@@ -64,6 +64,8 @@ type lateness struct {
 	recent   float64 // mean log stretch of the latest quarter of the responses
 	keptPace bool    // The throughput has not fallen.
 	demanded bool    // The demand has risen.
+
+	slowest time.Duration // highest latency among the responses
 }
 
 // restart ends the streak. Only requests that are sent from now on can begin the next.
@@ -115,6 +117,7 @@ func (s *streak) addLate(r *Request, usual *reference, idle float64) {
 			s.busier = size > max(usual.crowd-idle, keptUp*(s.crowd-idle))
 		}
 		s.largest = max(s.largest, r.Crowd)
+		s.slowest = max(s.slowest, r.Latency)
 		s.answers.add(float64(r.Latency), usual.mean, r.Crowd)
 		stretch := math.Log(float64(r.Latency) / usual.mean)
 		s.trend.add(math.Log(active), stretch)

@@ -28,7 +28,7 @@ func TestJoinProblems(t *testing.T) {
 
 	second := start(t, "second", withKey(1), first.addr())
 	second.expectJoinProblem(t, "")
-	// The first answers a join before it adds the new member, and announces its departure only to members.
+	// The first node answers a join before it adds the new member, and announces its departure only to members.
 	eventually(t, "the first knows the second", func() bool { return first.sees("first", "second") })
 	if err := first.Leave(20 * time.Second); err != nil {
 		t.Error(err)

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -47,8 +46,7 @@ var (
 func freePort(t testing.TB) int {
 	ports.Lock()
 	defer ports.Unlock()
-	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
-	defer syscall.ForkLock.RUnlock()
+	defer need.BlockForks()()
 	for range 1000 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)

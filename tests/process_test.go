@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // weir is one running gateway process.
@@ -324,8 +326,7 @@ func init() { nextPort.Store(uint32(12000 + rand.IntN(16000))) }
 // freeAddr is a loopback address nobody listens on, outside the range of ephemeral ports, given out once.
 func freeAddr(t testing.TB) string {
 	t.Helper()
-	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
-	defer syscall.ForkLock.RUnlock()
+	defer need.BlockForks()()
 	l := listenFree(t)
 	l.Close()
 	return l.Addr().String()

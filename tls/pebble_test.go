@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"weir/internal/base/need"
 )
 
 // pebble is a running ACME authority that validates for real: it resolves names by our DNS and calls our ports.
@@ -63,6 +65,7 @@ func buildPebble(t *testing.T) string {
 
 func freePort(t *testing.T) int {
 	t.Helper()
+	defer need.BlockForks()()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer ln.Close()

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // timeout bounds each wait for something that should take seconds at most, such as the verdict that a gateway is dead.
@@ -223,8 +225,7 @@ var (
 // other black-box tests, so that it stays free while its gateway restarts.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
-	defer syscall.ForkLock.RUnlock()
+	defer need.BlockForks()()
 	for range 2000 {
 		addr := "127.0.0.1:" + strconv.Itoa(10000+(firstPort+int(portsUsed.Add(1)))%2000)
 		tcp, err := net.Listen("tcp", addr)

@@ -110,6 +110,7 @@ func (p *process) end(signal syscall.Signal) {
 	select {
 	case <-p.ended:
 	case <-time.After(30 * time.Second):
+		p.t.Logf("killing %s, which still runs 30 s after the signal %q", p.args[0], signal)
 		_ = p.cmd.Process.Kill()
 		<-p.ended
 	}
@@ -122,8 +123,7 @@ var (
 
 // freeAddr avoids the ports of outgoing connections and of the black-box tests, so the port stays free during a restart.
 func freeAddr(t testing.TB) string {
-	syscall.ForkLock.RLock() // A child that inherits the listener keeps the port open until it calls exec.
-	defer syscall.ForkLock.RUnlock()
+	defer need.BlockForks()()
 	for range 5000 {
 		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 2500+(firstPort+nextPort.Add(1))%5000)); err == nil {
 			l.Close()

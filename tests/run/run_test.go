@@ -113,7 +113,7 @@ func TestCrashShowsItsStacksAndTheUnfinishedTests(t *testing.T) {
 		if r.summarize() {
 			t.Errorf("%s: the run is green", ending)
 		}
-		for _, want := range []string{"panic: oops", "m.TestEnds.func1()", "FAILED:\n  m ended during TestStuck, TestStuck/a\n"} {
+		for _, want := range []string{"panic: oops", "m.TestEnds.func1()", "\n  m ended during TestStuck, TestStuck/a\n"} {
 			if n := strings.Count(out.String(), want); n != 1 {
 				t.Errorf("%s: %q appears %d times in\n%s", ending, want, n, &out)
 			}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -100,7 +101,7 @@ func (r *runner) run(j job) {
 	}
 	failures, err := r.goTest(j, slices.Concat(j.flags, j.packages))
 	if err != nil {
-		r.failed = append(r.failed, err.Error())
+		r.failed = append(r.failed, strings.Split(err.Error(), "\n")...)
 	}
 	for _, id := range failures {
 		if err != nil || j.reruns == nil || !j.reruns(id) || len(failures) > maxFlaky {
@@ -231,7 +232,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 			}
 			if !slices.Contains(lines, "FAIL\n") || !slices.ContainsFunc(failures, func(f testID) bool { return f.pkg == id.pkg }) {
 				fmt.Fprint(r.out, strings.Join(lastEnded[id.pkg], ""))
-				fatal = uncleanEnd(id.pkg, running)
+				fatal = errors.Join(fatal, uncleanEnd(id.pkg, running))
 			}
 		}
 		delete(output, id)

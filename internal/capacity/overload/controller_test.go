@@ -56,13 +56,18 @@ func TestHealthyServerIsNeverLimited(t *testing.T) {
 	}
 }
 
-// Its last responses before the hang are late, as they would be at the start of a queue.
-func TestGroupThatSlowsAndThenHangsLimitsNoOther(t *testing.T) {
+// The group's last responses before the hang are late, as they would be at the start of a queue.
+func TestGroupThatSlowsAndThenHangs(t *testing.T) {
 	before := flow{group: 1, to: 10, rate: 20, work: 200 * ms}
 	slowing := flow{group: 1, from: 9.8, to: 10, rate: 20, work: 600 * ms}
 	hanging := flow{group: 1, from: 10, rate: 20, work: time.Hour, timeout: 2 * time.Second, bypasses: true}
 	for seed := range uint64(seeds) {
 		wantOnly(t, newServer(5000, seed, pages, before, slowing, hanging).runUntil(40), Open)
+
+		// Without another costly group, nothing shows that the server has room.
+		if s := newServer(5000, seed, before, slowing, hanging).runUntil(40); !slices.Contains(s.rules, "timeouts") {
+			t.Errorf("seed %d: the only group raised the alarms %v, want timeouts", seed, s.rules)
+		}
 	}
 }
 
@@ -73,8 +78,10 @@ func TestTimeoutsBesideAPromptGroupAreLimited(t *testing.T) {
 	for _, workers := range []int{8, 4, 2} {
 		for seed := range uint64(seeds) {
 			s := newServer(20, seed, elsewhere, impatient).runUntil(10)
+			wantOnly(t, s, Open)
 			s.workers = workers
-			if s.runUntil(15); s.isOpen() {
+			s.runUntil(15)
+			if s.isOpen() {
 				t.Errorf("%d workers, seed %d: the pool is open after the rules %v", workers, seed, s.rules)
 			}
 		}

@@ -54,6 +54,7 @@
 // # Limits
 //
 // A queue is found only once it exists, so a flood first puts several times W into the server. Delays under 5 ms and crowds
-// under 8 raise no alarm. Nor does a queue that many requests of the same group pass. Gateways that each run a controller for one
-// server see less effect from their own cuts, and keep a longer queue in it than one controller does.
+// under 8 raise no alarm. Nor does a queue that many requests of the same group pass, or a group that goes from slightly late
+// responses to timeouts while another costly group stays prompt. Gateways that each run a controller for one server see less
+// effect from their own cuts, and keep a longer queue in it than one controller does.
 package overload

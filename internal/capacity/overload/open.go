@@ -64,11 +64,12 @@ func (c *Controller) watch(grp *group, r *Request) {
 	}
 }
 
-// hangsAlone reports whether r has timed out because its group hangs, even if a few late responses came first. A queue would have
-// slowed those until they neared the timeout, or else would have delayed the other costly groups too.
+// hangsAlone reports whether r went unanswered because its group hangs. A queue would have slowed the group's responses until they
+// neared the timeout, or delayed the other costly groups too.
 func (c *Controller) hangsAlone(grp *group, r *Request) bool {
-	halfway := r.sent().Add(r.Latency / 2)
-	return !r.Answered && grp.streak.slowest < r.Latency/2 && c.costly.overtaken > halfway
+	nearedTimeout := grp.streak.slowest >= r.Latency/2
+	overtaken := c.costly.overtaken > r.sent().Add(r.Latency/2)
+	return !r.Answered && !nearedTimeout && overtaken
 }
 
 // relearn takes the latency of the streak s for the usual one.

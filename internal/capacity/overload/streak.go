@@ -155,7 +155,8 @@ func (s *streak) isOverrun(inFlight int) bool {
 	return late && inFlight > overrun*s.largest+many && inFlight > s.inFlight+many
 }
 
-// hasSlowedFirst reports whether the streak has late responses. A queue gives some before it causes timeouts; a hung group doesn't.
+// hasSlowedFirst reports whether the streak has late responses. A queue gives some before it causes timeouts. For a hung
+// group that has some too, see hangsAlone.
 func (s *streak) hasSlowedFirst() bool { return s.answers.count >= 2 }
 
 // isLosing reports whether late responses are giving way to timeouts.

@@ -160,17 +160,29 @@ type script struct {
 	steps  []any // error or net.Conn
 	closed chan struct{}
 	once   sync.Once
+	mu     sync.Mutex // guard of steps and calls
 	calls  []time.Time
 }
 
-func (s *script) Accept() (net.Conn, error) {
+// next returns the next step, or nil after the last one. Several acceptors may call it at once.
+func (s *script) next() any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.calls = append(s.calls, time.Now())
 	if len(s.steps) == 0 {
-		<-s.closed
-		return nil, net.ErrClosed
+		return nil
 	}
 	step := s.steps[0]
 	s.steps = s.steps[1:]
+	return step
+}
+
+func (s *script) Accept() (net.Conn, error) {
+	step := s.next()
+	if step == nil {
+		<-s.closed
+		return nil, net.ErrClosed
+	}
 	if err, ok := step.(error); ok {
 		return nil, &net.OpError{Op: "accept", Err: err}
 	}
@@ -189,7 +201,7 @@ func TestOutOfDescriptors(t *testing.T) {
 		}
 		ln.steps = append(ln.steps, near, syscall.ENFILE)
 		m := NewMux(ln, MuxOptions{Log: log.logger()})
-		m.workers = m.workers[:1] // A script has one reader.
+		m.workers = m.workers[:1] // The pauses below are those of one acceptor.
 		handled := make(chan struct{})
 		done := make(chan error, 1)
 		go func() {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/base/need"
 )
 
 // running is a gateway of a test.
@@ -61,25 +63,17 @@ func startLogging(t testing.TB, file string, log io.Writer) running {
 // free returns an address that nobody listens on; taken returns one that somebody does, until the test ends.
 func free(t *testing.T) string {
 	t.Helper()
-	ln := listen(t)
-	defer ln.Close()
-	return ln.Addr().String()
+	return "127.0.0.1:" + strconv.Itoa(need.FreePort(t))
 }
 
 func taken(t *testing.T) string {
-	t.Helper()
-	ln := listen(t)
-	t.Cleanup(func() { ln.Close() })
-	return ln.Addr().String()
-}
-
-func listen(t *testing.T) net.Listener {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return ln
+	t.Cleanup(func() { ln.Close() })
+	return ln.Addr().String()
 }
 
 // get asks for a path at an address, over a connection of its own.

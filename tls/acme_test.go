@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/internal/remote/outbound"
 )
 
@@ -120,7 +121,7 @@ func TestACMEAuthorityDown(t *testing.T) {
 
 func TestACMEFailureIsLoggedAndRetried(t *testing.T) {
 	log := newJournal()
-	store := acmeStore(t, ACMEOptions{Domains: []string{"a.example"}, Directory: fmt.Sprintf("https://127.0.0.1:%d/dir", freePort(t))}, log.logger())
+	store := acmeStore(t, ACMEOptions{Domains: []string{"a.example"}, Directory: fmt.Sprintf("https://127.0.0.1:%d/dir", need.FreePort(t))}, log.logger())
 	store.timing.acmeRetry = time.Millisecond
 	stop := run(t, store)
 	log.wait(t, "cannot obtain an ACME certificate", "domain=a.example", "retry=")

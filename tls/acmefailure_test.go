@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
+
+	"weir/internal/base/need"
 )
 
 func TestOrderFailuresAreExplainedAndSpaced(t *testing.T) {
@@ -65,7 +67,7 @@ func TestFirstCertificateFollowsAnOutageAtOnce(t *testing.T) {
 	const domain = "first.weir.test"
 	api := newCA(t, "api")
 	log := newJournal()
-	authority := startPebble(t, api, freePort(t), listener.Addr().(*net.TCPAddr).Port)
+	authority := startPebble(t, api, need.FreePort(t), listener.Addr().(*net.TCPAddr).Port)
 	options := ACMEOptions{Domains: []string{domain}, Directory: authority.directory, CAFile: api.file}
 	store := acmeStore(t, options, log.logger())
 	var back atomic.Bool

@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 func TestFailedValidationsSlowDown(t *testing.T) {
@@ -64,7 +66,7 @@ func TestReloadRetriesAFailedValidation(t *testing.T) {
 	must(t, err)
 	api := newCA(t, "api")
 	log := newJournal()
-	authority := startPebble(t, api, freePort(t), listener.Addr().(*net.TCPAddr).Port)
+	authority := startPebble(t, api, need.FreePort(t), listener.Addr().(*net.TCPAddr).Port)
 	store := acmeStore(t, ACMEOptions{Domains: []string{"late.weir.test"}, Directory: authority.directory, CAFile: api.file}, log.logger())
 	store.timing.acmeRetry = time.Hour
 	must(t, listener.Close())
@@ -85,7 +87,7 @@ func TestSlowdownOutlivesARestart(t *testing.T) {
 	t.Parallel()
 	api := newCA(t, "api")
 	log := newJournal()
-	authority := startPebble(t, api, freePort(t), freePort(t))
+	authority := startPebble(t, api, need.FreePort(t), need.FreePort(t))
 	store := acmeStore(t, ACMEOptions{Domains: []string{"gone.weir.test"}, Directory: authority.directory, CAFile: api.file}, log.logger())
 	k := store.view.Load().acme.keepers["gone.weir.test"]
 	earlier := challengeHistory{Orders: 100}

@@ -63,20 +63,11 @@ func buildPebble(t *testing.T) string {
 	return bin
 }
 
-func freePort(t *testing.T) int {
-	t.Helper()
-	defer need.BlockForks()()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port
-}
-
 func startPebble(t *testing.T, api *ca, httpPort, tlsPort int) *pebble {
 	t.Helper()
 	bin := buildPebble(t)
 	own := api.files("pebble", ask{names: []string{"localhost"}, ips: []net.IP{net.IPv4(127, 0, 0, 1)}})
-	listen, management := fmt.Sprintf("127.0.0.1:%d", freePort(t)), fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	listen, management := fmt.Sprintf("127.0.0.1:%d", need.FreePort(t)), fmt.Sprintf("127.0.0.1:%d", need.FreePort(t))
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress": listen, "managementListenAddress": management, "certificate": own.Cert, "privateKey": own.Key,
 		"httpPort": httpPort, "tlsPort": tlsPort, "keyAlgorithm": "ecdsa", "retryAfter": map[string]int{"authz": 1, "order": 1},

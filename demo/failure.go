@@ -42,6 +42,8 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 		return s.metrics(fleet[2]).sum("weir_cluster_share") < 0.5
 	})
 	s.sendUntil(demand, "gateway-1 reports that the control store and one gateway are down", func() bool { return !storeUp() && alive() == 2 })
+	s.say("The other two wait for two seconds, and then take over gateway-3's share.")
+	s.send(2, demand)
 	split := checkLimit()
 	s.checkRange("admitted by gateway-3 alone", float64(split.URLs[demand.URLs[2]].Admitted), 0, 12*split.elapsed)
 

@@ -57,7 +57,7 @@ func main() {
 	r := &runner{out: os.Stdout, start: time.Now(), procs: os.Getenv("GOMAXPROCS")}
 	if cores := runtime.NumCPU(); runtime.GOMAXPROCS(0) > cores {
 		runtime.GOMAXPROCS(cores)
-		_ = os.Unsetenv("GOMAXPROCS") // Only the tests get it. More compilers than cores would just take more memory.
+		_ = os.Unsetenv("GOMAXPROCS") // Only go test gets it. More compilers than cores would just take more memory.
 	}
 	if err := runSuites(r, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "run:", err)

@@ -61,6 +61,26 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+func TestCachedResultNeedsTheSameCores(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a test binary")
+	}
+	dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
+		import ("runtime"; "testing")
+		func TestX(t *testing.T) {
+			if runtime.GOMAXPROCS(0) != 3 { t.Fail() }
+		}`})
+	for _, c := range []struct{ procs, want string }{{"3", "0 failures"}, {"3", "(cached)"}, {"5", "FAILED:\n  m TestX"}} {
+		var out strings.Builder
+		r := &runner{out: &out, procs: c.procs}
+		r.run(job{dir: dir, packages: []string{"."}})
+		r.summarize()
+		if !strings.Contains(out.String(), c.want) {
+			t.Errorf("with %s cores, want %q in\n%s", c.procs, c.want, &out)
+		}
+	}
+}
+
 func TestSecondRunCountsAfterASkipInAnEarlierSuite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a test binary")

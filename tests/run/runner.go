@@ -127,9 +127,11 @@ func (r *runner) command(j job, args []string) *exec.Cmd {
 	cmd.Env = append(cmd.Environ(), j.env...)
 	cmd.Env = append(cmd.Env, fmt.Sprint(need.RunVariable, "=", r.start.UnixNano()))
 	if r.procs != "" {
-		// This flag also keeps go test from reusing a result that had another number of cores.
-		cmd.Args = append(cmd.Args, "-exec=env GOMAXPROCS="+r.procs)
-		// Some tests compile programs themselves.
+		// Don't set this through -exec. go test retries a new binary that is still busy (go.dev/issue/22315), and a wrapper doesn't.
+		cmd.Env = append(cmd.Env, "GOMAXPROCS="+r.procs)
+		// This flag keeps go test from reusing a result that had another number of cores.
+		cmd.Args = append(cmd.Args, "-cpu="+r.procs)
+		// Builds keep to the real cores, also in the tests that compile programs themselves.
 		flags, _ := goOutput("env", "GOFLAGS") // go test reports the same error
 		cmd.Env = append(cmd.Env, fmt.Sprintf("GOFLAGS=-p=%d %s", runtime.GOMAXPROCS(0), strings.Join(flags, " ")))
 	}

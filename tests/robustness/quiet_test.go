@@ -15,6 +15,10 @@ const (
 	alertAfter = time.Second
 	// alertTime is enough for the gateways to find a gap, and to fire its alert.
 	alertTime = 4 * time.Second
+	// censusTime is how far back a gateway looks to find that a route refuses most of its requests.
+	censusTime = 15 * time.Second
+
+	routeFailing = "route_failing"
 )
 
 // TestOrderlyOperations takes a fleet with Raft and usage files through everything that must raise no problem and no alert.
@@ -82,6 +86,9 @@ type alarm struct {
 	gateway string
 	subject string
 	detail  string
+
+	kind string
+	name string // of the route, if the kind is routeFailing
 }
 
 // watch records the alarms of g's process until it ends. Readings fail while a gateway starts or stops, so fleet.start
@@ -105,15 +112,16 @@ func (g *gateway) problems() ([]alarm, error) {
 	var found []alarm
 	var status struct {
 		Problems []struct {
-			Level     int
-			Text, Why string
-			Routine   bool
+			Level           int
+			Kind, Text, Why string
+			Title           [3]string
+			Routine         bool
 		}
 	}
 	err := g.api("GET", "/api/v1/status", nil, &status)
 	for _, p := range status.Problems {
 		if p.Level == 2 && !p.Routine {
-			found = append(found, alarm{gateway: g.name, subject: "problem: " + p.Text, detail: p.Why})
+			found = append(found, alarm{gateway: g.name, subject: "problem: " + p.Text, detail: p.Why, kind: p.Kind, name: p.Title[0]})
 		}
 	}
 	return found, err
@@ -123,11 +131,14 @@ func (g *gateway) problems() ([]alarm, error) {
 func (f *fleet) readAlarms(g *gateway) error {
 	found, statusErr := g.problems()
 	var view struct {
-		Alerts []struct{ Kind, Summary string }
+		Alerts []struct {
+			Kind, Summary string
+			Labels        struct{ Route string }
+		}
 	}
 	alertsErr := g.api("GET", "/api/v1/alerts", nil, &view)
 	for _, a := range view.Alerts {
-		found = append(found, alarm{gateway: g.name, subject: "alert: " + a.Kind, detail: a.Summary})
+		found = append(found, alarm{gateway: g.name, subject: "alert: " + a.Kind, detail: a.Summary, kind: a.Kind, name: a.Labels.Route})
 	}
 	f.history.addAlarms(found)
 	return errors.Join(statusErr, alertsErr)
@@ -147,7 +158,21 @@ func isAccident(e *event) bool {
 	return e.kind == killed || e.kind == stalled || e.kind == mayLack || e.kind == apart && e.gateway != ""
 }
 
-// judgeAlarms returns the first alarm about each subject that came before any accident.
+// isAboutSpentLimit reports whether a names a route that has refused most of its recent requests. The load spends the limits on
+// purpose, and weir rightly reports that if it lasts. Other invariants judge the refusals themselves.
+func (h *history) isAboutSpentLimit(a alarm) bool {
+	outcomes := map[outcome]int{}
+	for _, calls := range h.calls {
+		for _, c := range calls {
+			if c.policy == a.name && c.overlaps(span{a.at - censusTime, a.at}) {
+				outcomes[c.outcome]++
+			}
+		}
+	}
+	return a.kind == routeFailing && outcomes[refused] > outcomes[granted]
+}
+
+// judgeAlarms returns the first alarm about each subject that came before any accident, unless a spent limit explains it.
 func judgeAlarms(h *history) (violations []string) {
 	quietUntil := forever
 	if i := slices.IndexFunc(h.events, isAccident); i >= 0 {
@@ -155,7 +180,7 @@ func judgeAlarms(h *history) (violations []string) {
 	}
 	seen := map[string]bool{}
 	for _, a := range h.alarms {
-		if a.at < quietUntil && !seen[a.subject] {
+		if a.at < quietUntil && !seen[a.subject] && !h.isAboutSpentLimit(a) {
 			seen[a.subject] = true
 			violations = append(violations, fmt.Sprintf("%07.3fs at %s, %s: %s", a.at.Seconds(), a.gateway, a.subject, a.detail))
 		}
@@ -163,7 +188,7 @@ func judgeAlarms(h *history) (violations []string) {
 	return violations
 }
 
-// TestJudgeAlarms shows that only an earlier accident excuses an alarm.
+// TestJudgeAlarms shows which events excuse an alarm: only earlier accidents.
 func TestJudgeAlarms(t *testing.T) {
 	before := span{time.Second, time.Second}
 	for name, c := range map[string]struct {
@@ -180,6 +205,33 @@ func TestJudgeAlarms(t *testing.T) {
 		h.events = []*event{&c.event}
 		for _, subject := range []string{"problem: x", "alert: y", "problem: x"} {
 			h.alarms = append(h.alarms, alarm{at: time.Minute, subject: subject})
+		}
+		if violations := judgeAlarms(h); len(violations) != c.want {
+			t.Errorf("%s: violations are %q", name, violations)
+		}
+	}
+}
+
+// TestJudgeAlarmsOfSpentLimits shows that refusals excuse only the alarm that describes them.
+func TestJudgeAlarmsOfSpentLimits(t *testing.T) {
+	spent := []outcome{granted, refused, refused}
+	for name, c := range map[string]struct {
+		alarm    alarm
+		outcomes []outcome // of the requests to route a, at 30 s
+		want     int
+	}{
+		"mostly refused": {alarm{at: 40 * time.Second, kind: routeFailing, name: "a"}, spent, 0},
+		"half served":    {alarm{at: 40 * time.Second, kind: routeFailing, name: "a"}, []outcome{granted, refused}, 1},
+		"unanswered":     {alarm{at: 40 * time.Second, kind: routeFailing, name: "a"}, []outcome{unknown, unknown}, 1},
+		"another route":  {alarm{at: 40 * time.Second, kind: routeFailing, name: "b"}, spent, 1},
+		"another kind":   {alarm{at: 40 * time.Second, kind: "pool_down", name: "a"}, spent, 1},
+		"refused later":  {alarm{at: 20 * time.Second, kind: routeFailing, name: "a"}, spent, 1},
+		"refused before": {alarm{at: 50 * time.Second, kind: routeFailing, name: "a"}, spent, 1},
+	} {
+		h := newHistory()
+		h.alarms = []alarm{c.alarm}
+		for _, o := range c.outcomes {
+			h.add(call{span: span{30 * time.Second, 30 * time.Second}, counter: counter{policy: "a"}, outcome: o})
 		}
 		if violations := judgeAlarms(h); len(violations) != c.want {
 			t.Errorf("%s: violations are %q", name, violations)

@@ -151,6 +151,8 @@ func findSuites() (map[string][]job, error) {
 		j.env = []string{"SEEDS=" + seeds}
 		return j
 	}
+	// Fleets keep the machine busy, and GOMAXPROCS may exceed its cores. Starved gateways and servers miss their deadlines.
+	fleetPerCore := fmt.Sprint("-parallel=", runtime.GOMAXPROCS(0))
 	rehearsal := robustness("", "-run=^TestRehearsal$", "-parallel=1")
 	rehearsal.env = []string{"REHEARSALS=2", "SEED=7"} // Seed 8 has both gradient and Redis.
 	fleet := blackbox("-run=" + fleetTests)
@@ -176,7 +178,7 @@ func findSuites() (map[string][]job, error) {
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+slowSimulations+"|"+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTest + "|" + arm64Test)},
 		"fleet":      {fleet, robustness("1", "-run="+robustnessTests, "-parallel=4")},
-		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, robustness("3")},
+		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, robustness("3", fleetPerCore)},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
 		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTest, "-count=1", "-parallel=10"}, binary: true}},

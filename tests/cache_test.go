@@ -211,11 +211,12 @@ func TestCacheStale(t *testing.T) {
 		t.Errorf("%q", body)
 	}
 	for end := time.Now().Add(5 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		if _, body := fetch(t, "GET", c.url(path), ""); body == "answer 2" {
+		_, body := fetch(t, "GET", c.url(path), "")
+		if body == "answer 2" {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatal("nobody fetched it anew")
+			t.Fatalf("the client never got the second answer: it gets %q, and the origin has had %d requests", body, c.o.count())
 		}
 	}
 	if n := c.o.count(); n != 2 {

@@ -86,3 +86,31 @@ func TestCookieOfA304ReleasesAllWaiters(t *testing.T) {
 		t.Error("the waiter is told to wait again, want it to go to the server")
 	}
 }
+
+func TestRefreshThatEndsDuringALookupIsNotRepeated(t *testing.T) {
+	const stale = "cache-control: max-age=10, stale-while-revalidate=60"
+	s := coalescing(t)
+	s.store("/a", "old", stale)
+	s.pass(20 * time.Second)
+	q, first := s.ask("/a")
+	s.want(first, Stale)
+
+	late := lookupState{q: q, hash: s.c.hash(q.Key.b), wants: blank}
+	late.found = s.c.get(late.hash, q.Key)
+	late.base = late.found.find(q.Request)
+
+	first.Flight.Begin(q, response(200, stale), s.wall)
+	first.Flight.Fill([]byte("new"))
+	if !first.Flight.Commit() {
+		t.Fatal("the refresh was not stored")
+	}
+	if s.c.behind(&late) != nil {
+		t.Error("a look-up that had read the old response started another refresh")
+	}
+	s.idle()
+
+	s.pass(20 * time.Second)
+	if _, next := s.ask("/a"); next.Flight == nil {
+		t.Error("the new response is not refreshed when it turns stale")
+	}
+}

@@ -107,7 +107,7 @@ func (c *Cache) forward(l *lookupState, a *Answer, why forward) {
 	}
 }
 
-// behind returns a flight to revalidate what is served stale, or nil if there is one already.
+// behind returns a flight to revalidate what is served stale, or nil if another flight is doing that or has just done it.
 func (c *Cache) behind(l *lookupState) *Flight {
 	if l.q.Request.Method() != "GET" || l.wants.has(noStore) {
 		return nil
@@ -115,6 +115,11 @@ func (c *Cache) behind(l *lookupState) *Flight {
 	f := c.newFlight(l)
 	f.shared = true
 	if c.launch(f, true) != nil {
+		return nil
+	}
+	// A flight stores its response before it lands, so this finds one that has ended since the look-up began.
+	if !c.get(l.hash, l.q.Key).has(l.base) {
+		f.Abort()
 		return nil
 	}
 	return f

@@ -204,9 +204,10 @@ func TestCacheRange(t *testing.T) {
 func TestCacheStale(t *testing.T) {
 	t.Parallel()
 	c := newCacheTest(t)
-	const path = "/s?cache-control=max-age=1,stale-while-revalidate=60"
+	// Date is rounded down, so a response can be a second old on arrival. The second answer must still be fresh then.
+	const path = "/s?cache-control=max-age=3,stale-while-revalidate=60"
 	c.ask(path, "answer 1", 1)
-	time.Sleep(2100 * time.Millisecond)
+	time.Sleep(4100 * time.Millisecond)
 	if _, body := fetch(t, "GET", c.url(path), ""); body != "answer 1" {
 		t.Errorf("%q", body)
 	}

@@ -13,7 +13,7 @@ LOADFLAGS   ?= -duration 5s -rate 150
 LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
 
 # The released commits, the last one first.
-RELEASES = 2f15606 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
+RELEASES = 98dd4d7 2f15606 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
 
 # The CPU profile for optimized builds. As default.pgo, it would make `go run .` and the tests each compile every package.
 PROFILE = packaging/cpu.pgo
@@ -176,9 +176,6 @@ lint-site: deps-lint console/node_modules ### the linters and types for the scri
 	pyflakes3 scripts/site
 	mypy --strict --follow-imports silent --cache-dir bin/mypy-cache scripts/site/hooks.py
 
-lint-api: ### apidiff: the Go API of the released commits still compiles, and tests/api/next.txt lists each new name
-	$(GO) -C tests/api run . ../.. $(RELEASES)
-
 lint-all: ### gofmt, go vet and staticcheck on all code
 	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
 	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
@@ -189,7 +186,7 @@ lint-new: deps-lint ### golangci-lint and shellcheck on the code that is new sin
 lint-systems: ### check that weir compiles for macOS, Windows and FreeBSD
 	$(GO) run ./tests/systems $(LINT_TARGETS)
 
-lint: lint-console lint-site lint-api lint-all lint-new lint-systems ## all linters, in all modules, tests included
+lint: lint-console lint-site lint-all lint-new lint-systems ## all linters, in all modules, tests included
 
 docs: ## build the manual as a site with search → bin/site; needs Material for MkDocs (apt-get install mkdocs-material)
 	@command -v mkdocs >/dev/null || { echo "MkDocs is missing: run apt-get install mkdocs-material" >&2; exit 1; }

@@ -198,6 +198,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Counts:       counters.Conditions,
 		Drift:        drift.Conditions,
 		Exposures:    a.config.Exposures,
+		KeptFiles:    a.config.KeptFiles,
 		LastReload:   a.config.LastReload,
 	})
 	alerts := alerting.New(p, alerting.Sources{

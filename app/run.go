@@ -15,7 +15,6 @@ import (
 	"weir/app/internal/configsecret"
 	"weir/app/internal/systemd"
 	"weir/config"
-	"weir/internal/api"
 )
 
 // Options configures Run.
@@ -161,8 +160,8 @@ func (a *app) onHangups(ctx context.Context, hangups <-chan struct{}) {
 			return
 		case <-hangups:
 			a.service.Reload(func() {
-				a.logs.Reopen()                                    // log rotation must work even if the reload fails
-				_, _ = a.config.Reload(&api.Write{From: "SIGHUP"}) // it has logged any error
+				a.logs.Reopen() // log rotation must work even if the reload fails
+				a.config.ReloadOnHangup()
 			})
 		}
 	}

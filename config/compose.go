@@ -59,6 +59,7 @@ func (spans fileSpans) resolve(main string, line int) (string, int) {
 type composition struct {
 	inputs       *Inputs
 	spans        fileSpans
+	emptyFiles   []string // included files without a value
 	addressFiles addrlist.Files
 	denyFiles    map[string]bool     // the address lists that some deny names
 	variables    []Substitution      // in the names of files and of shared settings
@@ -106,6 +107,9 @@ func (c *composer) open(file string, n *yaml.Node, path string) (text []byte, of
 		return nil, 0, false // the limit has been reported
 	}
 	f := c.inputs.read(file)
+	if last := c.inputs.included[file]; last.isKept {
+		f = inputFile{text: last.text}
+	}
 	if f.problem != "" {
 		c.fault(n, path, "%s", f.problem)
 		return nil, 0, false

@@ -42,7 +42,7 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 		if list == nil || yamltree.IsNull(list) {
 			list = &yaml.Node{Kind: yaml.SequenceNode, Line: patterns.Line, Column: patterns.Column}
 		}
-		items := slices.Concat(list.Content, added[section])
+		items := c.withoutMoved(section, slices.Concat(list.Content, added[section]))
 		if list.Kind == yaml.SequenceNode && len(added[section]) > 0 { // the decoder reports any other kind
 			root = withPair(root, section, withContent(list, items))
 		}
@@ -59,14 +59,14 @@ func (c *composer) matches(n *yaml.Node, path string) []string {
 	if !ok {
 		return nil
 	}
-	found := c.inputs.search(pattern)
+	found := c.withKeptFiles(pattern, c.inputs.search(pattern))
 	if found.Err != nil {
 		c.fault(n, path, "%v", found.Err)
 	}
 	return found.Files
 }
 
-// readIncluded returns the keys of a file, or nil after a fault.
+// readIncluded returns the keys of a file, or nil if it is empty or has a fault.
 func (c *composer) readIncluded(file string, pattern *yaml.Node, path string) *yaml.Node {
 	text, offset, ok := c.open(file, pattern, path)
 	if !ok {
@@ -74,6 +74,13 @@ func (c *composer) readIncluded(file string, pattern *yaml.Node, path string) *y
 	}
 	faults := &faultList{file: file, body: includedBody}
 	part := readTree(text, faults)
+	if part == nil && isEmptyDocument(text) {
+		c.emptyFiles = append(c.emptyFiles, file)
+		return nil
+	}
+	if !c.inputs.included[file].isKept {
+		c.inputs.included[file] = includedFile{text: text}
+	}
 	c.faults.list = append(c.faults.list, faults.list...)
 	if part == nil || !c.admit(part, pattern, path) {
 		return nil
@@ -114,6 +121,14 @@ func (c *composer) collectSections(part *yaml.Node, added map[string][]*yaml.Nod
 			added[key.Value] = append(added[key.Value], list.Content...)
 		}
 	}
+}
+
+// emptyFileWarnings names the included files that have no value, because a failed write may have emptied them.
+func (c *Config) emptyFileWarnings() (warnings Faults) {
+	for _, file := range c.source.emptyFiles {
+		warnings = append(warnings, Fault{File: file, Line: 1, Col: 1, Message: "the file is empty: restore it, or " + includedBody.example})
+	}
+	return warnings
 }
 
 // fileOf returns the file and line of an item of a section. The file is "" if the configuration has no include.

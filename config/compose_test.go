@@ -122,8 +122,6 @@ func TestComposeMessages(t *testing.T) {
 		{twice("policies: [{name: x, limit: 1}]"), "policies[0] on line 1 of teams/a.yaml"},
 		{twice("plans: [{name: x}]"), "plans[0] on line 1 of teams/a.yaml"},
 		{twice("customers: [{name: x}]"), "customers[0] on line 1 of teams/a.yaml"},
-		{team(""), "teams/b.yaml:1:1: the input is empty"},
-		{team("# routes\n"), "teams/b.yaml:1:1: the input is empty"},
 		{team("x-a: 1"), "the file has none of"},
 		{team("rou"), "must start with a key"},
 		{team("routes:"), "may be incomplete"},
@@ -210,12 +208,8 @@ func TestIncludedFileCutAtEveryByte(t *testing.T) {
 	whole := loadGuardedTeam(t)
 	for n := range len(guardedTeam) - 1 {
 		cut, err := folder{"teams/a.yaml": guardedTeam[:n]}.load(t)
-		if err != nil {
-			continue
-		}
-		all, suspect := cut.OpenedSince(whole)
-		if opensRoute := n < strings.Index(guardedTeam, "\npolicies"); len(all) == 0 || opensRoute != (len(suspect) > 0) {
-			t.Errorf("got %v and %v for\n%s", all, suspect, guardedTeam[:n])
+		if err == nil && cut.ExposedSince(whole) == nil {
+			t.Errorf("no exposure is reported for\n%s", guardedTeam[:n])
 		}
 	}
 }

@@ -7,23 +7,6 @@ import (
 	"strings"
 )
 
-// CustomersWithRemovedKeys names the first few of c's customers who have an API key that next lacks, or returns "".
-func (c *Config) CustomersWithRemovedKeys(next *Config) string {
-	kept := map[string]bool{}
-	for i := range next.Customers {
-		for _, k := range next.Customers[i].Keys {
-			kept[k.SHA256] = true
-		}
-	}
-	var names []string
-	for i := range c.Customers {
-		if slices.ContainsFunc(c.Customers[i].Keys, func(k CustomerKey) bool { return !kept[k.SHA256] }) {
-			names = append(names, c.Customers[i].Name)
-		}
-	}
-	return firstFew(names)
-}
-
 // maxListed bounds the warnings of one kind about an edit.
 const maxListed = 20
 

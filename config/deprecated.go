@@ -100,7 +100,7 @@ func NeighborRules(neighbors []Neighbor, routes []Route, rules []route.Rule) (de
 // file has gone or is cut short. Both are empty unless previous has included files, address lists or shared settings.
 // Neither Config may have stored changes.
 //
-// Deprecated: Use [Config.ExposedSince] and [Config.ExposedByVanishedFiles].
+// Deprecated: Use [Config.ExposedSince].
 func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	if !previous.isComposed() {
 		return nil, nil
@@ -222,6 +222,13 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	previous.source.retired = saved.Retired
 	previous.source.isFromPeer = saved.IsFromPeer
 	return previous, nil
+}
+
+const fileCut = "is truncated"
+
+func isTruncated(was, now []byte) bool {
+	rest, isPrefix := bytes.CutPrefix(was, now)
+	return isPrefix && len(bytes.TrimSpace(rest)) > 0
 }
 
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.

@@ -5,7 +5,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"path/filepath"
-	"reflect"
 	"slices"
 
 	"weir/config/internal/exposure"
@@ -27,19 +26,19 @@ type Exposure struct {
 // ExposedSince returns the protections of previous that c lacks. Neither Config may have stored changes.
 func (c *Config) ExposedSince(previous *Config) []Exposure {
 	e := newEdit(previous, c)
-	maps.DeleteFunc(e.damage, func(_, cause string) bool { return cause != fileGone }) // A shorter file is an ordinary edit.
+	maps.DeleteFunc(e.damage, func(file, _ string) bool { return c.Inputs().included[file].isKept })
 	e.findAll(nil)
 	return e.withoutSecrets(e.all)
 }
 
-// ExposedByVanishedFiles returns the exposures of routes whose included file has gone or is cut short since previous.
+// exposedByLostFiles returns the exposures of routes whose included file has gone or is empty since previous.
 // Neither Config may have stored changes.
-func (c *Config) ExposedByVanishedFiles(previous *Config) Faults {
+func (c *Config) exposedByLostFiles(previous *Config) []Exposure {
 	e := newEdit(previous, c)
 	if len(e.damage) > 0 {
 		e.findInRoutes(nil)
 	}
-	return faultsOf(e.withoutSecrets(e.vanished))
+	return e.withoutSecrets(e.vanished)
 }
 
 // ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
@@ -129,38 +128,19 @@ func (e *edit) findInRoutes(retired []exposure.Retirement) {
 	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now), retired)
 	previous := e.was.routeSet().ByName()
 	current := e.now.routeSet().Routes
-	isReported := map[string]bool{}
 	for _, x := range found {
 		// A message has only one example request, and accepting it must not accept a wider route too.
 		match := exposure.MatchKey(&current[x.Route].Match)
 		if x.IsLost {
-			isReported[x.Guard] = true
-			e.addRoute(previous[x.Guard], x.Message, match, !x.OnlyALimit) // A lost limit never refuses a reload.
+			e.addRoute(previous[x.Guard], x.Message, match, !x.OnlyALimit) // A lost limit keeps no file.
 		} else {
 			e.add(Exposure{Kind: "route", Name: x.Guard, ID: match}, "", x.Message)
 		}
 	}
-	e.findInCutRoutes(isReported)
 	if !isComplete {
 		remark := e.add(Exposure{}, "", "there are too many routes to check them all, so this edit may expose a protected path")
 		if !slices.Equal(e.was.ProtectedFiles(), e.now.ProtectedFiles()) {
 			e.vanished = append(e.vanished, remark)
-		}
-	}
-}
-
-// findInCutRoutes reports the routes whose file is cut short. There, any change of a guard or of the match is a loss.
-func (e *edit) findInCutRoutes(isReported map[string]bool) {
-	before, after := e.was.routeSet(), e.now.routeSet()
-	current := after.ByName()
-	for i := range before.Routes {
-		was := &before.Routes[i]
-		j, exists := current[was.Name]
-		if !exists || isReported[was.Name] || e.damage[e.was.routeFile(i)] != fileCut || after.Routes[j].OnlyRefuses() {
-			continue
-		}
-		if now := &after.Routes[j]; !now.HasGuardsOf(was) || !reflect.DeepEqual(was.Match, now.Match) {
-			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls or conditions", "", true)
 		}
 	}
 }

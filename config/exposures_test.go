@@ -76,15 +76,16 @@ func TestPoliciesThatNoLongerLimit(t *testing.T) {
 	}
 }
 
-func TestOnlyVanishedFilesCountForTheRefusal(t *testing.T) {
+func TestOnlyDeletedAndEmptyFilesAreLost(t *testing.T) {
 	for text, isVanished := range map[string]bool{
 		"-": true,
-		guardedTeam[:strings.Index(guardedTeam, "    auth")]: true,
+		"":  true,
+		guardedTeam[:strings.Index(guardedTeam, "    auth")]: false,
 		strings.Replace(guardedTeam, "deny:", "#", 1):        false,
 	} {
 		before := loadGuardedTeam(t)
 		after := folder{"teams/a.yaml": text}.mustLoad(t)
-		if got := after.ExposedByVanishedFiles(before); (got != nil) != isVanished || after.ExposedSince(before) == nil {
+		if got := after.exposedByLostFiles(before); (got != nil) != isVanished || after.ExposedSince(before) == nil {
 			t.Errorf("%q: got %v and %v", text, got, after.ExposedSince(before))
 		}
 	}
@@ -171,7 +172,7 @@ func TestReleasedCopyOfFiles(t *testing.T) {
 	}
 }
 
-// exposedSince returns what weir reports of an edit, and what node.refuse_vanished_files refuses.
+// exposedSince returns what weir reports of an edit, and what makes it keep a lost file.
 func (c *Config) exposedSince(previous *Config) (all, vanished Faults) {
-	return faultsOf(c.ExposedSince(previous)), c.ExposedByVanishedFiles(previous)
+	return faultsOf(c.ExposedSince(previous)), faultsOf(c.exposedByLostFiles(previous))
 }

@@ -20,6 +20,9 @@ type Inputs struct {
 	searches map[string]fileglob.Result // by pattern
 	files    map[string]inputFile       // by path
 	lists    map[string]string          // where address lists were found, by their path as it is written
+	included map[string]includedFile    // content of the included files that have any, by path
+
+	needsKept bool // whether the files on disk are invalid without the kept ones
 
 	forReview bool // If it is set, relative paths start at the main file's directory, and are recorded without it.
 
@@ -33,12 +36,20 @@ type inputFile struct {
 	problem string
 }
 
+// includedFile is the content that a configuration has from one included file.
+type includedFile struct {
+	text   []byte
+	isKept bool              // whether the file is deleted or empty, and text is its last content
+	moved  map[itemName]bool // items of a kept text that other files have taken over
+}
+
 func newInputs(main string) *Inputs {
 	return &Inputs{
 		main:     main,
 		searches: map[string]fileglob.Result{},
 		files:    map[string]inputFile{},
 		lists:    map[string]string{},
+		included: map[string]includedFile{},
 	}
 }
 
@@ -47,6 +58,7 @@ func (in *Inputs) clone() *Inputs {
 	copied.searches = maps.Clone(in.searches)
 	copied.files = maps.Clone(in.files)
 	copied.lists = maps.Clone(in.lists)
+	copied.included = maps.Clone(in.included)
 	return &copied
 }
 

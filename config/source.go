@@ -96,15 +96,31 @@ func (s Source) Load() (*Config, error) {
 const maxReads = 5
 
 // LoadWithInputs is Load for a caller that watches the files. It returns the Inputs even with an error.
-func (s Source) LoadWithInputs() (c *Config, inputs *Inputs, err error) {
+func (s Source) LoadWithInputs() (*Config, *Inputs, error) { return s.loadConsistently(s.loadOnce) }
+
+// loaded is the result of one load. inputs is set even if err is.
+type loaded struct {
+	conf   *Config
+	inputs *Inputs
+	err    error
+}
+
+// loadConsistently repeats a load until no file has changed during it.
+func (s Source) loadConsistently(load func() loaded) (*Config, *Inputs, error) {
+	var l loaded
 	for range maxReads {
-		inputs = newInputs(s.Name)
-		c, err = s.load(inputs)
-		if !inputs.Changed() { // otherwise c may mix two versions of a directory
-			return c, inputs, err
+		l = load()
+		if !l.inputs.Changed() { // otherwise the result may mix two versions of a directory
+			return l.conf, l.inputs, l.err
 		}
 	}
-	return nil, inputs, Faults{{File: s.Name, Message: "the included files or address lists keep changing while they are read: try again"}}
+	return nil, l.inputs, Faults{{File: s.Name, Message: "the included files or address lists keep changing while they are read: try again"}}
+}
+
+func (s Source) loadOnce() loaded {
+	inputs := newInputs(s.Name)
+	conf, err := s.load(inputs)
+	return loaded{conf: conf, inputs: inputs, err: err}
 }
 
 func (s Source) load(inputs *Inputs) (*Config, error) {

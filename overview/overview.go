@@ -62,7 +62,6 @@ type Health struct {
 	ConfigAge    time.Duration // since the last reload or change
 	ReloadFailed time.Time     // zero if the last one succeeded
 	ReloadError  string        // Older releases don't send it.
-	WouldExpose  bool          // The reload failed because it would have exposed routes.
 	IsRepaired   bool          // A gateway of release d5005b3 has started with its saved copy of the damaged files.
 	ControlStore string        // It is the same on gateways that share a store. Older releases don't send it.
 	Conditions   []alerts.Held

@@ -115,7 +115,6 @@ type ConfigInfo struct {
 	ReloadedAt time.Time
 
 	ReloadError string // It says why the last reload failed.
-	WouldExpose bool   // The last reload failed because it would have exposed routes.
 
 	// Deprecated: It is always false, because a gateway never runs a saved copy of its files.
 	IsRepaired bool

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -67,8 +68,12 @@ func TestIncludedFilesAreFollowed(t *testing.T) {
 	d.awaitStatus("/a", 201)
 	d.put("lists/bad.txt", "127.0.0.0/8\n")
 	d.awaitStatus("/a", 403)
-	noError(t, os.Remove(filepath.Join(d.teams, "a.yaml")))
+	d.put("a.yaml", "routes: []")
 	d.awaitStatus("/a", 200)
+	d.put("b.yaml", "routes: [{name: b, match: {path: /b}, respond: {status: 202}}]")
+	d.awaitStatus("/b", 202)
+	noError(t, os.Remove(filepath.Join(d.teams, "b.yaml")))
+	d.awaitStatus("/b", 200)
 }
 
 // awaitAlert waits until an alert fires whose summary has text.
@@ -100,24 +105,102 @@ func TestLostProtectionIsAppliedAndReported(t *testing.T) {
 	d.ctl(t, "reload", 0, loss)
 }
 
-func TestVanishedFileIsRefusedOnlyWhileRunning(t *testing.T) {
+const (
+	keyedRoute  = openRoute + "  use: [keyed]\n"
+	keptFinding = "is still using a deleted or empty file"
+)
+
+// expectKept waits until the status reports a kept file. Another file's edit must then apply, and /a must stay closed.
+func (d frontDoor) expectKept() {
+	d.t.Helper()
+	d.weir.awaitStatus(keptFinding, true)
+	d.put("b.yaml", "routes: [{name: b, match: {path: /b}, respond: {status: 202}}]")
+	d.awaitStatus("/b", 202)
+	if response, _ := fetch(d.t, "GET", d.url("/a"), ""); response.StatusCode != 401 {
+		d.t.Errorf("/a gets %d while its file is kept, want 401", response.StatusCode)
+	}
+}
+
+func TestLostFileIsKeptUntilTheOperatorActs(t *testing.T) {
+	t.Parallel()
+	for loss, lose := range map[string]func(path string) error{
+		"deleted": os.Remove,
+		"empty":   func(path string) error { return os.Truncate(path, 0) },
+	} {
+		for action, act := range map[string]func(t *testing.T, d *frontDoor){
+			"weir reload": func(t *testing.T, d *frontDoor) { d.ctl(t, "reload", 0, "the removed route a") },
+			"SIGHUP":      func(_ *testing.T, d *frontDoor) { d.signal(syscall.SIGHUP) },
+			"restart": func(_ *testing.T, d *frontDoor) {
+				d.stop()
+				d.weir = d.again()
+			},
+		} {
+			t.Run(loss+" "+action, func(t *testing.T) {
+				t.Parallel()
+				d := startFrontDoor(t)
+				d.put("a.yaml", keyedRoute)
+				d.awaitStatus("/a", 401)
+				noError(t, lose(filepath.Join(d.teams, "a.yaml")))
+				d.awaitAlert("reload_failed", "a.yaml is deleted or empty")
+				d.api("PUT", "/api/v1/policies/added", `{"limit": 1000}`, 201)
+				d.expectKept()
+
+				act(t, &d)
+				d.awaitStatus("/a", 200)
+				d.weir.awaitStatus(keptFinding, false)
+			})
+		}
+	}
+}
+
+func TestLostFileSurvivesSIGHUPOnRequest(t *testing.T) {
 	t.Parallel()
 	d := startFrontDoor(t, "refuse_vanished_files: true")
-	d.put("a.yaml", openRoute+"  use: [keyed]\n")
+	d.put("a.yaml", keyedRoute)
 	d.awaitStatus("/a", 401)
-
-	d.put("a.yaml", openRoute)
-	d.awaitLog("is truncated")
-	d.awaitStatus("/a", 401)
-
 	noError(t, os.Remove(filepath.Join(d.teams, "a.yaml")))
-	d.weir.awaitStatus("a.yaml is no longer included", true)
-	d.awaitAlert("reload_failed", "could not reload")
+	d.signal(syscall.SIGHUP)
+	d.awaitLog("by=SIGHUP")
+	d.expectKept()
+}
+
+// TestLostFileOfAVolume removes a key from a ConfigMap and puts it back, in the steps that Kubernetes takes.
+func TestLostFileOfAVolume(t *testing.T) {
+	t.Parallel()
+	d := startFrontDoor(t)
+	d.put("..1/a.yaml", keyedRoute)
+	d.link("..data", "..1")
+	d.link("a.yaml", "..data/a.yaml")
 	d.awaitStatus("/a", 401)
 
-	d.kill()
-	d.weir = d.again()
-	d.awaitStatus("/a", 200)
+	d.put("..2/other", "")
+	d.link("..data", "..2")
+	d.weir.awaitStatus(keptFinding, true) // The link is dangling.
+	noError(t, os.Remove(filepath.Join(d.teams, "a.yaml")))
+	d.expectKept()
+
+	d.link("..data", "..1")
+	d.link("a.yaml", "..data/a.yaml")
+	d.weir.awaitStatus(keptFinding, false)
+	d.awaitStatus("/a", 401)
+}
+
+func TestLostDirectoryIsKeptUntilItReturns(t *testing.T) {
+	t.Parallel()
+	d := startFrontDoor(t)
+	d.put("a.yaml", keyedRoute)
+	d.awaitStatus("/a", 401)
+	away := filepath.Join(t.TempDir(), "away")
+	noError(t, os.Rename(d.teams, away))
+	d.weir.awaitStatus(keptFinding, true)
+	d.weir.awaitStatus("a restart would fail", true)
+	d.ctl(t, "reload", 1, "does not exist")
+	d.awaitStatus("/a", 401)
+	d.awaitStatus("/", 200)
+
+	noError(t, os.Rename(away, d.teams))
+	d.weir.awaitStatus(keptFinding, false)
+	d.ctl(t, "reload", 0)
 }
 
 // TestIncludedVolumeReloadsUnderLoad swaps 1,000 files with 10,000 routes as Kubernetes does.

@@ -52,6 +52,7 @@ type Sources struct {
 	Counts       func() []alerts.Condition
 	Drift        func() []alerts.Condition
 	Exposures    func() []config.Exposure // the protections that recent reloads have removed
+	KeptFiles    func() string            // description of the deleted or empty files that are still active, or ""
 	LastReload   func() telemetry.ConfigInfo
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)

@@ -11,10 +11,12 @@ import (
 )
 
 func TestReloads(t *testing.T) {
+	var kept string
 	check := func(isOK bool, exposures []config.Exposure, want ...string) {
 		t.Helper()
 		r := New(Sources{
 			LastReload: func() telemetry.ConfigInfo { return telemetry.ConfigInfo{ReloadOK: isOK} },
+			KeptFiles:  func() string { return kept },
 			Exposures:  func() []config.Exposure { return exposures },
 		})
 		r.reloads("gw-1", time.Minute)
@@ -30,4 +32,6 @@ func TestReloads(t *testing.T) {
 	check(false, nil, "reload_failed map[peer:gw-1] 1m0s")
 	check(true, []config.Exposure{{Kind: "route", Name: "a", ID: "1"}, {Kind: "listener", Name: "web", ID: "2"}},
 		"protection_lost map[exposure:1 route:a] 0s", "protection_lost map[exposure:2 listener:web] 0s")
+	kept = "a.yaml is deleted or empty"
+	check(true, nil, "reload_failed map[cause:kept peer:gw-1] 1m0s")
 }

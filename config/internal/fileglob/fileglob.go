@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -20,6 +21,8 @@ type Result struct {
 	Files []string // sorted by name, directory by directory
 	Dirs  []string // the directories that were searched, also if Err is set
 	Err   error
+
+	IsDirMissing bool // whether Err is about the absence of the directory in which the wildcards begin
 }
 
 // Find returns the files that match pattern. A relative pattern starts at base, which is empty or ends in a separator.
@@ -41,6 +44,18 @@ func Find(base, pattern string) (r Result) {
 	return r
 }
 
+// Covers reports whether pattern names path, whether that file exists or not. base is as for [Find].
+func Covers(base, pattern, path string) bool {
+	if !filepath.IsAbs(pattern) {
+		path = strings.TrimPrefix(path, base)
+	}
+	matches, _ := filepath.Match(filepath.Clean(pattern), filepath.Clean(path)) // Find reports an invalid pattern.
+	return matches
+}
+
+// Compare orders two paths as [Find] does.
+func Compare(a, b string) int { return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/")) }
+
 func (r *Result) search(dir, pattern string) error {
 	if len(r.Dirs) == maxDirs {
 		return fmt.Errorf("the pattern exceeds the limit of %d directories", maxDirs)
@@ -48,6 +63,7 @@ func (r *Result) search(dir, pattern string) error {
 	r.Dirs = append(r.Dirs, dir+".")
 	entries, err := os.ReadDir(dir + ".")
 	if os.IsNotExist(err) {
+		r.IsDirMissing = len(r.Dirs) == 1
 		return fmt.Errorf("the directory %s does not exist", dir)
 	}
 	if err != nil {

@@ -260,6 +260,10 @@ var (
 		Name: "reload_failed", Title: "Gateway [{peer}] could not reload its configuration",
 		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsFoundByStatus: true,
 	})
+	FileKept = declare(Kind{
+		Name: "reload_failed", If: "cause=kept", Title: "Gateway [{peer}] is still using a deleted or empty file",
+		Severity: Notice, Area: "fleet", Page: "fleet", Alerts: ByDefault, OmitsReporters: true,
+	})
 	ConfigDiffers = declare(Kind{
 		Name: "config_differs", Title: "Gateway [{peer}] is running a different configuration",
 		Severity: Notice, Area: "fleet", Page: "fleet", Alerts: ByDefault, IsFoundByStatus: true,

@@ -90,7 +90,6 @@ func (d *Dashboard) health() overview.Health {
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
 		h.ReloadError = last.ReloadError
-		h.WouldExpose = last.WouldExpose
 	}
 	return h
 }

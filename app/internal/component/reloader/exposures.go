@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/base/printable"
 )
 
 const (
@@ -17,7 +18,8 @@ const (
 	// maxExposures bounds the messages and alerts of one reload.
 	maxExposures = 20
 
-	restoreAdvice = "restore the file, or run weir reload if this is intended"
+	// maxKeptNames bounds the files that the message about kept content names.
+	maxKeptNames = 3
 )
 
 // recentExposures has the protections that recent reloads have removed. It is safe for concurrent use.
@@ -79,17 +81,26 @@ func describeExposures(exposures []config.Exposure) (warnings config.Faults, det
 	return warnings, "protection lost (" + strings.Join(names, ", ") + "): " + strings.Join(messages, "; ")
 }
 
-// refuseVanished returns an error if file would expose routes because an included file has gone or is cut short.
-func refuseVanished(file, active *config.Config) error {
-	exposed := file.ExposedByVanishedFiles(active)
-	if len(exposed) == 0 {
-		return nil
+// KeptFiles describes the deleted or empty files whose last content is active, or returns "".
+func (r *Reloader) KeptFiles() string {
+	file := r.Active().Base
+	kept := file.KeptFiles()
+	if len(kept) == 0 {
+		return ""
 	}
-	if customers := active.CustomersWithRemovedKeys(file); customers != "" {
-		exposed[0].Message += ", and removed API keys of " + customers + " still work"
+	names := printable.Text(strings.Join(kept[:min(len(kept), maxKeptNames)], ", "))
+	if len(kept) > maxKeptNames {
+		names += fmt.Sprintf(" and %d more", len(kept)-maxKeptNames)
 	}
-	for i := range exposed {
-		exposed[i].Message += ": " + restoreAdvice
+	state := names + " is deleted or empty, but its last content stays active"
+	if len(kept) > 1 {
+		state = names + " are deleted or empty, but their last content stays active"
 	}
-	return exposed
+	state += ", including any API keys"
+	if file.NeedsKeptFiles() {
+		return state + ". The configuration is invalid without it, so a restart would fail. " +
+			"Restore the content, or fix the errors that weir validate shows"
+	}
+	return state + ", because dropping it would expose a route. " +
+		"Restore the content, or run weir reload on that gateway to drop it. A restart drops it too"
 }

@@ -34,10 +34,8 @@ func (f *fixture) path(name string) string {
 
 func TestLostProtectionIsAppliedAndReportedOnce(t *testing.T) {
 	f := startTeams(t, staffRoute, false)
-	must(t, os.Remove(f.path("team-law.yaml")))
-	for range 2 { // The first call only learns of the new set of files.
-		f.fileChanged()
-	}
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: []"), 0o600))
+	f.fileChanged()
 	f.expect("rest")
 	if got := f.Changes(1, 0)[0]; got.Result != "done" || !strings.Contains(got.Detail, lostLaw) {
 		t.Errorf("the history has %+v", got)
@@ -67,21 +65,43 @@ func TestStartRunsWhatTheFilesSay(t *testing.T) {
 	}
 }
 
-func TestRefuseVanishedFiles(t *testing.T) {
-	customer := "customers: [{name: lab, keys: [{sha256: " + strings.Repeat("ab", 32) + "}]}]\n"
-	f := startTeams(t, staffRoute+customer, true)
-	must(t, os.Remove(f.path("team-law.yaml")))
-	_, err := f.Reload(&api.Write{From: "SIGHUP"})
-	if err == nil || !strings.Contains(err.Error(), "removed API keys of lab still work") || !f.LastReload().WouldExpose {
-		t.Errorf("the reload returned %v, and recorded %+v", err, f.LastReload())
+func TestOnlyARequestDropsALostFile(t *testing.T) {
+	onRequest := func(f *fixture) {
+		_, err := f.reloadOnRequest(new(api.Write))
+		must(t, err)
 	}
-	f.expect("law rest")
-
-	done, err := f.reloadOnRequest(new(api.Write))
-	must(t, err)
-	f.expect("rest")
-	if !strings.Contains(done.Warnings.Error(), lostLaw) {
-		t.Errorf("the warnings are %v", done.Warnings)
+	onHangup := func(f *fixture) { f.ReloadOnHangup() }
+	afterAPIChange := func(f *fixture) {
+		_, err := f.Reload(new(api.Write))
+		must(t, err)
+	}
+	for name, c := range map[string]struct {
+		reload          func(*fixture)
+		refusesVanished bool
+		drops           bool
+	}{
+		"weir reload":                 {reload: onRequest, drops: true},
+		"weir reload with the option": {reload: onRequest, refusesVanished: true, drops: true},
+		"SIGHUP":                      {reload: onHangup, drops: true},
+		"SIGHUP with the option":      {reload: onHangup, refusesVanished: true},
+		"a change by API":             {reload: afterAPIChange},
+	} {
+		for _, lose := range []func(string) error{os.Remove, func(path string) error { return os.Truncate(path, 0) }} {
+			f := startTeams(t, staffRoute, c.refusesVanished)
+			must(t, lose(f.path("team-law.yaml")))
+			for range 2 { // The first call may only learn of the new set of files.
+				f.fileChanged()
+			}
+			f.expect("law rest")
+			if !strings.Contains(f.KeptFiles(), "team-law.yaml") || !f.LastReload().ReloadOK || f.Exposures() != nil {
+				t.Errorf("%s: the watcher has reported %q, %+v and %+v", name, f.KeptFiles(), f.LastReload(), f.Exposures())
+			}
+			c.reload(f)
+			isDropped := len(f.Conf().Routes) == 1
+			if isDropped != c.drops || (f.KeptFiles() == "") != c.drops || (f.Exposures() != nil) != c.drops {
+				t.Errorf("%s: got %d routes, %q and %+v, want a drop: %t", name, len(f.Conf().Routes), f.KeptFiles(), f.Exposures(), c.drops)
+			}
+		}
 	}
 }
 

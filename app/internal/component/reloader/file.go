@@ -76,12 +76,17 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 }
 
 // Reload loads the files and applies them. After an error, nothing has changed, and the error is logged.
-// It obeys node.refuse_vanished_files.
+// It keeps the last content of a deleted or empty file if dropping that would expose a route.
 func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) { return r.lockAndReload(w, false) }
 
-// reloadOnRequest is Reload for a caller who sees the warnings. It overrules node.refuse_vanished_files.
+// reloadOnRequest is Reload for an operator who has asked for it. It drops deleted and empty files.
 func (r *Reloader) reloadOnRequest(w *api.Write) (*api.Reloaded, error) {
 	return r.lockAndReload(w, true)
+}
+
+// ReloadOnHangup handles SIGHUP, which counts as a request unless node.refuse_vanished_files is set. It logs any error.
+func (r *Reloader) ReloadOnHangup() {
+	_, _ = r.lockAndReload(&api.Write{From: "SIGHUP"}, !r.Active().Base.Node.RefuseVanishedFiles)
 }
 
 func (r *Reloader) lockAndReload(w *api.Write, isRequested bool) (*api.Reloaded, error) {
@@ -97,11 +102,13 @@ func (r *Reloader) loadLocked(isRequested bool) (*config.Config, error) {
 		return file, err
 	}
 	r.files.noteMain()
-	file, inputs, err := r.options.Source.LoadWithInputs()
-	r.files.follow(inputs)
-	if err == nil && file.Node.RefuseVanishedFiles && !isRequested {
-		err = refuseVanished(file, r.Active().Base)
+	if isRequested {
+		file, inputs, err := r.options.Source.LoadWithInputs()
+		r.files.follow(inputs)
+		return file, err
 	}
+	file, inputs, err := r.options.Source.LoadKeeping(r.Active().Base)
+	r.files.follow(inputs)
 	return file, err
 }
 
@@ -119,6 +126,9 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 		return nil, err
 	}
 	deferred = append(deferred, r.checkPathsLocked()...)
+	if kept := r.KeptFiles(); kept != "" {
+		deferred = append(deferred, config.Fault{Message: kept})
+	}
 	var exposures []config.Exposure
 	if r.options.Delivery == nil { // Generated routes come and go on purpose.
 		exposures = file.ExposedSince(previousFile)
@@ -163,7 +173,6 @@ func (r *Reloader) reloadFailed(w *api.Write, err error) {
 	r.lastReload.Store(&telemetry.ConfigInfo{
 		Hash:        r.LastReload().Hash,
 		ReloadError: printable.Cut(forViewers, maxCause),
-		WouldExpose: strings.HasSuffix(firstLine, restoreAdvice),
 		ReloadedAt:  time.Now(),
 	})
 }

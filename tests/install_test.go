@@ -42,6 +42,7 @@ func TestInstall(t *testing.T) {
 	t.Run("stripped", func(t *testing.T) { checkStripped(t, dir+"/tarball/bin/weir") })
 	t.Run("deb", func(t *testing.T) { checkPackage(t, dir) })
 	t.Run("systemd", func(t *testing.T) { checkSystemd(t, dir) })
+	t.Run("upgrade", func(t *testing.T) { checkUpgradeValidates(t, dir) })
 	t.Run("image", func(t *testing.T) { checkImage(t, dir+"/source") })
 }
 
@@ -116,15 +117,15 @@ func checkPackage(t *testing.T, dir string) {
 	term := isolatedTerminal(t)
 	term.dir = dir
 	term.run(`set -e; umask 022
-		mkdir -p root/{bin,dev,etc,run/systemd/system,var/log,var/lib/dpkg/{info,updates}}
+		mkdir -p root/{bin,dev,etc,tmp,run/systemd/system,var/log,var/lib/dpkg/{info,updates}}
 		touch root/var/lib/dpkg/status root/etc/login.defs
 		echo root:x:0:0::/:/bin/sh >root/etc/passwd
 		echo root:x:0: >root/etc/group
-		for program in $(type -P sh env getent groupadd useradd install rm); do
+		for program in $(type -P sh env getent groupadd useradd install rm cat sed mktemp); do
 			cp -L $program root/bin
 			cp -L --parents $(ldd $program | grep -o '/[^ ]*') root
 		done
-		printf '#!/bin/sh\necho systemd: "$@"\n' | tee root/bin/{systemctl,deb-systemd-invoke}
+		printf '#!/bin/sh\necho systemd: "$@"\n' | tee root/bin/{systemctl,systemd-run,deb-systemd-invoke}
 		chmod +x root/bin/*`, 0)
 	const dpkg = `PATH=/bin:/sbin:/usr/bin:/usr/sbin dpkg --root="$PWD/root" --log=dpkg.log --force-depends `
 	term.run(dpkg+"--install weir.deb", 0, "systemctl enable --now weir")

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,7 +20,24 @@ import (
 	"weir/internal/api"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// ownConnection is the context of a connection that this process opened. Without tokens, its requests are an admin's.
+var ownConnection context.Context
+
+func TestMain(m *testing.M) {
+	ln := must(net.Listen("tcp", "127.0.0.1:0"))
+	client := must(net.Dial("tcp", ln.Addr().String()))
+	defer client.Close()
+	ownConnection = open().HTTPServer().ConnContext(context.Background(), must(ln.Accept()))
+	ln.Close()
+	goleak.VerifyTestMain(m)
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
 
 const (
 	adminToken  = "admin-token-0123456789"
@@ -154,7 +173,7 @@ func closed() *rig {
 // ask sends "METHOD target", a body and header fields "Name: value" to h, from loopback, and returns the answer.
 func ask(h http.Handler, line, body string, fields ...string) *httptest.ResponseRecorder {
 	method, target, _ := strings.Cut(line, " ")
-	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	r := httptest.NewRequestWithContext(ownConnection, method, target, strings.NewReader(body))
 	r.Host, r.RemoteAddr = "127.0.0.1:8080", "127.0.0.1:50000"
 	for _, f := range fields {
 		name, value, _ := strings.Cut(f, ": ")

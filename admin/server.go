@@ -10,7 +10,7 @@ import (
 
 // Options configure a Server. All fields may change while it serves.
 type Options struct {
-	Tokens  []config.Token // none: everybody on loopback is an admin
+	Tokens  []config.Token // none: the local user decides the role
 	Log     *slog.Logger   // nil: nothing is logged
 	Metrics http.Handler   // answers /metrics; nil: 404
 	Version string         // of this program

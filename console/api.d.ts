@@ -50,7 +50,7 @@ interface Responses {
   usage: UsageReport;
   'usage/gaps': { gaps: Gap[] };
   'usage/top': UsageReport & { total: number };
-  whoami: { name: string; role: string };
+  whoami: { name: string; role: string; restriction?: string };
 }
 
 /** GET /api/v1/NAME/ID */

@@ -1,4 +1,4 @@
-# Adds traces: docker compose -f deploy/compose.yaml -f deploy/compose.jaeger.yaml up -d
+# Adds traces: WEIR_GID=$(id -g) docker compose -f deploy/compose.yaml -f deploy/compose.jaeger.yaml up -d
 services:
   jaeger:
     image: jaegertracing/jaeger:2.12.0

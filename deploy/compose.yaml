@@ -1,5 +1,6 @@
-# The fleet of `make start-rate-limiter` and its monitoring: docker compose -f deploy/compose.yaml up -d
+# The fleet of `make start-rate-limiter` and its monitoring: WEIR_GID=$(id -g) docker compose -f deploy/compose.yaml up -d
 # The containers use the host's network and bind to its loopback, so files and addresses are the same as with make.
+# The admin API is on ports 8081 to 8083. WEIR_GID runs the gateways in your group, so that you can make changes without sudo.
 name: weir
 
 x-weir: &weir
@@ -7,7 +8,12 @@ x-weir: &weir
   network_mode: host
   stop_grace_period: 40s # above shutdown_timeout; Docker's 10s would cut requests and lose their usage
   command: [run, -c, /etc/weir/gateway.yaml]
-  volumes: ["../examples/local:/etc/weir:ro"]
+  user: "65532:${WEIR_GID:-65532}" # the image's user, which owns the data volume
+  volumes:
+    - ../examples/local:/etc/weir:ro
+    # weir looks up the members of its group in these files.
+    - /etc/passwd:/etc/passwd:ro
+    - /etc/group:/etc/group:ro
 
 services:
   upstream:

@@ -106,9 +106,17 @@ function Shell() {
         { role: 'alert' },
         t('div.inner', t('p', t('strong', error), ` Showing data from ${clock(session.at)}.`), retry),
       ),
+    ready && h(Restriction, {}),
     t('main', { tabIndex: -1, class: stale && 'old' }, content()),
     ready && h(Changing, {}),
   ];
+}
+
+/** Explains why a local user sees no buttons on a gateway without tokens. */
+function Restriction() {
+  const restriction = useData('whoami').value?.restriction;
+  if (!restriction) return null;
+  return t('p.inner.why.restriction', { role: 'status' }, `The console is read-only. ${restriction}`);
 }
 
 /** The pages about billing stand under More until the gateway sells something. @param {{current: string}} props */

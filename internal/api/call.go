@@ -94,6 +94,9 @@ func (c *Call) forbid(why, roles string) *Problem {
 	}
 	c.log.Warn("admin change refused", "who", c.who.Name, "from", c.r.RemoteAddr, "method", c.r.Method, "path", path)
 	detail := fmt.Sprintf("The token %s %s requires the %s role.", Quote(c.who.Name), why, roles)
+	if c.who.Restriction != "" {
+		detail = fmt.Sprintf("This request requires the %s role. %s", roles, c.who.Restriction)
+	}
 	return &Problem{Status: http.StatusForbidden, Detail: detail}
 }
 

@@ -105,6 +105,8 @@ func (e Endpoint[Request, Response]) Untyped() Endpoint[Request, any] {
 type Caller struct {
 	Name string // of the token
 	Role Role
+
+	Restriction string // the reason why a caller without a token is not an admin, and the remedy
 }
 
 // Route is an endpoint with its handler.

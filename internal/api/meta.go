@@ -33,10 +33,12 @@ type Version struct {
 	Version  string `json:"version" doc:"The version of weir."`
 }
 
-// Identity is the name and the role of the caller's token.
+// Identity is the caller's name and role.
 type Identity struct {
 	Name string `json:"name" doc:"The name of the admin token, or 'local' if the gateway has no tokens."`
-	Role string `json:"role" doc:"The token's role: metrics, customers, viewer, checker or admin."`
+	Role string `json:"role" doc:"The caller's role: metrics, customers, viewer, checker or admin."`
+
+	Restriction string `json:"restriction,omitempty" doc:"On a gateway without tokens, why the caller is not an admin, and how to become one."`
 }
 
 // Readiness returns the route of Ready. unready says why the gateway takes no requests, or returns "".

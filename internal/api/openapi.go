@@ -31,7 +31,7 @@ func OpenAPI(routes []Route, version string) Document {
 			"securitySchemes": object{"token": object{
 				"type":        "http",
 				"scheme":      "bearer",
-				"description": "A token from admin.tokens. A gateway without tokens accepts requests only from the local machine.",
+				"description": "A token from admin.tokens. A gateway without tokens accepts only direct requests from the local machine.",
 			}},
 		},
 	}

@@ -196,7 +196,9 @@ var floors = map[string][]string{
 
 	"internal/api": {"internal/...", "internal/match/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 
-	"internal/api/server": {"internal/api", "internal/settings/bundle", "internal/files/textfile", "config", "console"},
+	"internal/api/server/internal/peeruser": {"golang.org/x/sys"},
+
+	"internal/api/server": {"internal/api/server/internal/peeruser", "internal/api", "internal/settings/bundle", "internal/files/textfile", "config", "console"},
 	"admin":               {"internal/...", "internal/api", "internal/api/server", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/pool", "gateway/quota", "telemetry"},

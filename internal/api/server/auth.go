@@ -45,7 +45,7 @@ func credentials(tokens []config.Token) []credential {
 // depends on neither the tokens nor which one matches.
 func (n *settings) authenticate(r *http.Request) (who api.Caller, ok bool) {
 	if len(n.tokens) == 0 {
-		return api.Caller{Name: "local", Role: api.Admin}, true
+		return localCaller(r), true
 	}
 	hash := sha256.Sum256([]byte(bearer(r)))
 	for _, c := range n.tokens {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,14 +15,15 @@ import (
 )
 
 // guard makes checks 1 to 3 of the package comment, and recovers from panics.
-func (s *Server) guard(next http.Handler) http.Handler {
+// foreign returns the reason to refuse a request before authentication, or "".
+func (s *Server) guard(next http.Handler, foreign func(*settings, *http.Request) string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n := s.settings.Load()
 		a := &trackedWriter{ResponseWriter: w}
 		defer a.recoverPanic(n, r)
 		setCommonHeaders(w.Header())
 
-		if why := n.foreign(r); why != "" {
+		if why := foreign(n, r); why != "" {
 			refuse(a, http.StatusForbidden, why)
 			return
 		}
@@ -52,6 +54,11 @@ func setCommonHeaders(h http.Header) {
 	h["Cache-Control"] = noStore
 	h["X-Content-Type-Options"] = noSniff
 	h["Content-Security-Policy"] = noContent
+}
+
+// foreignOrForwarded is foreign for the admin address, which also refuses calls through a proxy.
+func (n *settings) foreignOrForwarded(r *http.Request) string {
+	return cmp.Or(n.forwarded(r), n.foreign(r))
 }
 
 // foreign says why r must not be answered whoever sent it, or "".

@@ -22,12 +22,17 @@ func TestPeerAndHostMatterOnlyWithoutTokens(t *testing.T) {
 		{"192.0.2.1:1", "127.0.0.1:9000", 403},
 		{"", "127.0.0.1:9000", 403},
 	} {
-		r := newRequest("GET /whoami", "", tokenOf("admin"), "X-Forwarded-For: 127.0.0.1")
+		r := newRequest("GET /metrics", "", tokenOf("admin"), "X-Forwarded-For: 127.0.0.1")
 		r.RemoteAddr = c.peer
 		r.Host = c.host
 		what := "from " + c.peer + " to " + c.host
 		expect(t, what, serve(newFixture(nil).HTTPServer(), r), c.want)
 		expect(t, what+" with tokens", serve(newFixture(tokens).HTTPServer(), r), 200)
+
+		r.URL.Path = "/whoami"
+		expect(t, what+", forwarded with tokens", serve(newFixture(tokens).HTTPServer(), r), 200)
+		r.Header.Del("X-Forwarded-For")
+		expect(t, what+", to the API", serve(newFixture(nil).HTTPServer(), r), c.want)
 	}
 }
 

@@ -49,5 +49,6 @@ func (s *Server) version() api.Version {
 }
 
 func whoAmI(c *api.Call, _ api.None) (api.Identity, error) {
-	return api.Identity{Name: c.Caller().Name, Role: c.Caller().Role.String()}, nil
+	who := c.Caller()
+	return api.Identity{Name: who.Name, Role: who.Role.String(), Restriction: who.Restriction}, nil
 }

@@ -4,8 +4,10 @@
 // Every request passes these checks in order:
 //
 //  1. Without tokens, the peer must be on loopback, and Host must be an IP address or localhost (403). This stops DNS rebinding.
+//     A call through a proxy is refused too, unless it is a probe (403).
 //  2. Cross-site browser requests are refused, by Sec-Fetch-Site or Origin (403). Only a link to the console is not.
 //  3. With tokens, all but /livez, /readyz, /configz and the console's files need a bearer token (401). Hashes are compared in constant time.
+//     Without tokens, the role depends on the local user who connected.
 //  4. The path (404) and the method (405) must exist.
 //  5. The role must suffice (403).
 //  6. The body needs the right media type (415), size (413), syntax (400) and values (422).
@@ -25,12 +27,13 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/api/server/internal/peeruser"
 	"weir/internal/settings/bundle"
 )
 
 // Options configure a Server. All fields may change while it serves.
 type Options struct {
-	Tokens  []config.Token // none: everybody on loopback is an admin
+	Tokens  []config.Token // none: the local user decides the role
 	Log     *slog.Logger   // nil: nothing is logged
 	Metrics http.Handler   // answers /metrics; nil: 404
 	Version string         // of this program
@@ -57,7 +60,7 @@ func New(routes []api.Route, o Options) *Server {
 	s := new(Server)
 	s.routes = slices.Concat(s.ownRoutes(), routes)
 	s.Reconfigure(o)
-	s.handler = s.guard(s.mux())
+	s.handler = s.guard(s.mux(), (*settings).foreignOrForwarded)
 	return s
 }
 
@@ -75,9 +78,12 @@ func (s *Server) Reconfigure(o Options) {
 func (s *Server) Routes() []api.Route { return s.routes }
 
 // HTTPServer returns an http.Server with timeouts. The caller serves it and shuts it down.
+// A caller that replaces its ConnContext must call the original.
 func (s *Server) HTTPServer() *http.Server {
+	peeruser.Prepare()
 	return &http.Server{
 		Handler:           s.handler,
+		ConnContext:       withPeer,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second,
 		WriteTimeout:      60 * time.Second,
@@ -86,6 +92,10 @@ func (s *Server) HTTPServer() *http.Server {
 		ErrorLog:          slog.NewLogLogger(s.settings.Load().log.Handler(), slog.LevelWarn),
 	}
 }
+
+// ListenerHandler returns the handler for a listener with decide: check. It accepts calls through a proxy, because a
+// listener has its own allow, deny and trusted proxies.
+func (s *Server) ListenerHandler() http.Handler { return s.guard(s.mux(), (*settings).foreign) }
 
 // mux returns the handler of all routes. Its ResponseWriter must be a *trackedWriter.
 func (s *Server) mux() http.Handler {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -57,10 +58,11 @@ func newFixture(tokens []config.Token, more ...api.Route) *fixture {
 	return f
 }
 
-// newRequest returns a request from loopback. line is a method and a path.
+// newRequest returns a request from root, on loopback. line is a method and a path.
 func newRequest(line, body string, fields ...string) *http.Request {
 	method, path, _ := strings.Cut(line, " ")
-	r := httptest.NewRequest(method, path, strings.NewReader(body))
+	ctx := context.WithValue(context.Background(), peerKey{}, func() api.Caller { return callerFor(0, nil) })
+	r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	r.Host = "127.0.0.1:9000"
 	r.RemoteAddr = "127.0.0.1:50000"
 	for _, field := range fields {

@@ -179,6 +179,9 @@ func (c *conn) Close() error {
 	return err
 }
 
+// NetConn returns the underlying connection, from which the server finds the peer's user.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite lets net/http deliver a refusal to a client that is still sending.
 func (c *conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {

@@ -45,7 +45,11 @@ type connKey struct{}
 
 // admit makes server, whose listener is watched, hold its requests to the limits. Probes and scrapes are exempt from them.
 func admit(srv *http.Server, calls turns) {
+	withPeer := srv.ConnContext
 	srv.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+		if withPeer != nil {
+			ctx = withPeer(ctx, nc)
+		}
 		if secure, ok := nc.(*tls.Conn); ok {
 			nc = secure.NetConn()
 		}

@@ -37,7 +37,7 @@ type Proxy struct {
 func New(gw *gateway.Gateway, f *fleet.Fleet, log *slog.Logger) *Proxy {
 	p := &Proxy{gateway: gw, fleet: f, log: log}
 	p.checks = server.New([]api.Route{api.CheckRoute(p.limits())}, server.Options{})
-	gw.SetDeciding(gateway.Deciding{Check: p.checks.HTTPServer().Handler, Unready: p.Unready})
+	gw.SetDeciding(gateway.Deciding{Check: p.checks.ListenerHandler(), Unready: p.Unready})
 	return p
 }
 

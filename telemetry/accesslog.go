@@ -27,7 +27,7 @@ type AccessLogOptions struct {
 	Output      string       // stdout, stderr, off, or the path of a file to append to
 	Sample      float64      // share of requests written, 0 to 1
 	SecretQuery []string     // names of query parameters whose values are secret
-	Credentials bool         // so are those that are named like a credential
+	Credentials bool         // so are code, otp and those that are named like a credential
 	PublicQuery []string     // except for these
 	Log         *slog.Logger // optional; reports when writes start failing and when they recover
 }

@@ -76,6 +76,21 @@ func TestString(t *testing.T) {
 	f(strings.Repeat("\x80", 9), 6, strings.Repeat(`\ufffd`, 3)+`…`)
 }
 
+func TestRedactOneTimeParameters(t *testing.T) {
+	for query, want := range map[string]string{
+		"state=1&code=abc&otp=123456":              "state=1&code=[redacted]&otp=[redacted]",
+		"OTP=1&c%6Fde=2":                           "OTP=[redacted]&c%6Fde=[redacted]",
+		"zipcode=1&code_challenge=2&hotp=3&a=code": "zipcode=1&code_challenge=2&hotp=3&a=code",
+	} {
+		if got := redactQuery(query, secretParams{credentials: true}); got != want {
+			t.Errorf("%s is logged as %s, want %s", query, got, want)
+		}
+	}
+	if got := redactQuery("code=DE", secretParams{credentials: true, public: []string{"code"}}); got != "code=DE" {
+		t.Errorf("the parameter of a public dimension is logged as %s, want its value", got)
+	}
+}
+
 func TestRedactQuery(t *testing.T) {
 	f := func(q, want string, names ...string) {
 		t.Helper()

@@ -9,12 +9,19 @@ import (
 // secretParams are the query parameters whose values stay out of the access log.
 type secretParams struct {
 	names       []string
-	credentials bool // also those that are named like one, and are not public
+	credentials bool // also oneTimeParams and those that are named like one, unless they are public
 	public      []string
 }
 
+// oneTimeParams hold OAuth's authorization codes and one-time passwords. Only logs treat them as secret.
+var oneTimeParams = []string{"code", "otp"}
+
 func (p secretParams) has(raw string) bool {
-	return isOneOf(raw, p.names) || p.credentials && credential.Named(raw) && !isOneOf(raw, p.public)
+	if isOneOf(raw, p.names) {
+		return true
+	}
+	looksSecret := credential.Named(raw) || isOneOf(raw, oneTimeParams)
+	return p.credentials && looksSecret && !isOneOf(raw, p.public)
 }
 
 // redactReferer returns a URL with its query redacted.

@@ -82,6 +82,7 @@ func TestLogSaysWhy(t *testing.T) {
 		}
 	}
 	refused("GET /a%5Cb?token=hunter2 HTTP/1.1", 400, "/a%5Cb", "token=[redacted]", "backslash")
+	refused("GET /a%5Cb?code=1&zipcode=2&otp=3 HTTP/1.1", 400, "/a%5Cb", "code=[redacted]&zipcode=2&otp=[redacted]", "backslash")
 	refused("GET /a%2Fb HTTP/1.1", 400, "/a%2Fb", "", "encoded slash")
 	refused("GET /my file HTTP/1.1", 400, "/my file", "", " ")
 	refused("GET /big HTTP/1.1\r\nCookie: "+strings.Repeat("c", 5000), 431, "/big", "", "the limit is")

@@ -6,7 +6,7 @@ func TestNamed(t *testing.T) {
 	for want, names := range map[bool][]string{
 		true: {"Authorization", "x-api-key", "apikey", "JSESSIONID", "access_token", "X-Amz-Signature", "passwd", "ACME_KEY",
 			"proxy-authorisation", "author_token", "Cookie", "sig"},
-		false: {"", "tenant", "x-max-tokens", "author", "authors", "author_id", "keywords", "passenger", "user_id"},
+		false: {"", "tenant", "x-max-tokens", "author", "authors", "author_id", "keywords", "passenger", "user_id", "code", "otp"},
 	} {
 		for _, name := range names {
 			if Named(name) != want {

@@ -25,7 +25,7 @@ import (
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349", "2298b16", "2f15606"}
+var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349", "2298b16", "2f15606", "98dd4d7"}
 
 // releasedBilling has the values that depend on when write.sh filled a release's billing directory.
 type releasedBilling struct {
@@ -40,6 +40,7 @@ var releasedBillings = []releasedBilling{
 	{"c18e349", "2027-01", [3]string{"2027-01-01T13:39:40Z", "2027-01-01T13:39:40Z", "2027-01-01T13:39:42Z"}},
 	{"2298b16", "2027-01", [3]string{"2027-01-02T12:34:15Z", "2027-01-02T12:34:15Z", "2027-01-02T12:34:17Z"}},
 	{"2f15606", "2027-01", [3]string{"2027-01-03T05:33:49Z", "2027-01-03T05:33:49Z", "2027-01-03T05:33:51Z"}},
+	{"98dd4d7", "2027-01", [3]string{"2027-01-05T20:09:13Z", "2027-01-05T20:09:13Z", "2027-01-05T20:09:15Z"}},
 }
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
@@ -112,25 +113,26 @@ func TestReleasedData(t *testing.T) {
 	}
 	for release, month := range map[string]string{
 		"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01", "2298b16": "2027-01", "2f15606": "2027-01",
+		"98dd4d7": "2027-01",
 	} {
 		open(release, "-credit", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCredit(t, release, month)
 		})
 	}
-	for _, release := range []string{"f0d251f", "c18e349", "2298b16", "2f15606"} {
+	for _, release := range []string{"f0d251f", "c18e349", "2298b16", "2f15606", "98dd4d7"} {
 		open(release, "-abuse", func(t *testing.T) {
 			t.Parallel()
 			openReleasedAbuse(t, release)
 		})
 	}
-	for _, release := range []string{"c18e349", "2298b16", "2f15606"} {
+	for _, release := range []string{"c18e349", "2298b16", "2f15606", "98dd4d7"} {
 		open(release, "-crowd", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCrowd(t, release)
 		})
 	}
-	for release, peak := range map[string]float64{"2f15606": 25.87} {
+	for release, peak := range map[string]float64{"2f15606": 25.87, "98dd4d7": 24.11} {
 		open(release, "-demand", func(t *testing.T) {
 			t.Parallel()
 			openReleasedDemand(t, release, peak)

@@ -196,17 +196,7 @@ func readsOf(checked *cel.Ast) (r Reads) {
 		if name := n.AsIdent(); !ok || name != varHeaders && name != varQuery {
 			continue
 		}
-		asked := ""
-		switch parent.Kind() {
-		case ast.SelectKind:
-			asked = parent.AsSelect().FieldName()
-		case ast.CallKind:
-			for _, arg := range parent.AsCall().Args() {
-				if arg.Kind() == ast.LiteralKind {
-					asked, _ = arg.AsLiteral().Value().(string)
-				}
-			}
-		}
+		asked := askedName(parent)
 		switch {
 		case asked == "":
 		case n.AsIdent() == varHeaders:
@@ -216,6 +206,19 @@ func readsOf(checked *cel.Ast) (r Reads) {
 		}
 	}
 	return r
+}
+
+// askedName returns the literal name by which an expression reads a header or parameter, or "".
+func askedName(access ast.Expr) (name string) {
+	if access.Kind() == ast.SelectKind {
+		return access.AsSelect().FieldName()
+	}
+	for _, arg := range access.AsCall().Args() {
+		if arg.Kind() == ast.LiteralKind {
+			name, _ = arg.AsLiteral().Value().(string)
+		}
+	}
+	return name
 }
 
 // issue renders the first of CEL's complaints.

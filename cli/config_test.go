@@ -74,7 +74,7 @@ func TestSettingSources(t *testing.T) {
 	f("pools: [{name: p, demo: {}}]", "WEIR_BACKPRESSURE_CIRCUIT_BREAKER_HALF_OPEN=7", "pools[0].breaker.half_open: 7 # WEIR_BACKPRESSURE")
 	f("policies:\n- {name: a, limit: 5, window: 1m}\n- {name: b, parent: a}", "", `policies[1].window: "1m" # config.yaml:3`)
 	f("routes: [{name: r, respond: {}, match: {headers: [{name: x-api-key, value: hunter2}], query: [{name: q, value: '${Q}'}]}}]", "Q=hunter2b", `"${Q}"`)
-	f("", "WEIR_JWT_JWKS_URL=https://127.0.0.1/keys?k=hunter2", `"https://127.0.0.1/keys?[redacted]"`)
+	f("jwt: {audience: api}", "WEIR_JWT_JWKS_URL=https://127.0.0.1/keys?k=hunter2", `"https://127.0.0.1/keys?[redacted]"`)
 	f("pools: [{name: p, demo: {}, health: {active: {path: '/up?token=${T}'}}}]", "T=hunter2", `"/up?[redacted]"`)
 	const weights = "dimensions: [{name: k, from: 'header:k', secret: true}]\nbackpressure: {queue: {weights: [{value: %s, weight: 2}]}}"
 	f(fmt.Sprintf(weights, "hunter2"), "--backpressure.queue.by=k", `weights[0].value: "[redacted]"`)

@@ -87,8 +87,8 @@ func (f *diffFlags) run(cmd *cobra.Command, files []string) error {
 	if err != nil {
 		return usageError{err}
 	}
-	old, oldErr := loadForReview(cmd, files[0], files[1], vars)
-	next, nextErr := loadForReview(cmd, files[1], files[0], vars)
+	old, oldErr := loadForReview(cmd, config.Source{Name: files[0], HasRun: true}, files[1], vars)
+	next, nextErr := loadForReview(cmd, config.Source{Name: files[1]}, files[0], vars)
 	if oldErr != nil && nextErr == nil {
 		return fmt.Errorf("%w\nonly the old configuration is invalid: compare with the last valid one, which the gateways still run", oldErr)
 	}
@@ -118,8 +118,8 @@ func (f *diffFlags) run(cmd *cobra.Command, files []string) error {
 }
 
 // loadForReview loads a file, a pipe or standard input. other is the file that it is compared with.
-func loadForReview(cmd *cobra.Command, name, other string, vars map[string]string) (*config.Review, error) {
-	source := config.Source{Name: name}
+func loadForReview(cmd *cobra.Command, source config.Source, other string, vars map[string]string) (*config.Review, error) {
+	name := source.Name
 	info, err := os.Stat(name)
 	isPiped := name == "-" || err == nil && info.Mode()&os.ModeNamedPipe != 0
 	if isPiped {
@@ -129,7 +129,8 @@ func loadForReview(cmd *cobra.Command, name, other string, vars map[string]strin
 		}
 		// A pipe has no directory, so it shares the response bodies of the other file.
 		dir, _ := filepath.Split(other)
-		source = config.Source{Name: dir + "<pipe>", Text: append([]byte{}, text...)}
+		source.Name = dir + "<pipe>"
+		source.Text = append([]byte{}, text...)
 	}
 	review, err := source.LoadForReview(vars)
 	switch {

@@ -83,10 +83,10 @@ func TestAdviceCanBePasted(t *testing.T) {
 	f(proxied+"rewrite: {strip_prefix: @}}]", "v1")
 	f(proxied+"rewrite: {host: @}}]", "http://a/")
 	f(proxied+"cache: {enabled: true, tags: @}}]", "a")
-	f("jwt: {jwks_url: @}", "a")
-	f("tls: {acme: {directory: @}}", "a")
-	f("tls: {acme: {email: @}}", "a")
-	f("cluster: {bind: @}", "a")
+	f("jwt: {audience: api, jwks_url: @}", "a")
+	f("tls: {acme: {enabled: false, directory: @}}", "a")
+	f("tls: {acme: {enabled: false, email: @}}", "a")
+	f("cluster: {enabled: false, bind: @}", "a")
 }
 
 // Where a message asks for more keys, adding them as it spells them makes the file fine.
@@ -111,7 +111,7 @@ func TestAdvisedKeysAreAccepted(t *testing.T) {
 	f("admin: {address: ':1', tokens: [{name: a, token: 0123456789abcdef}], @}", "insecure: true")
 	f("tls: {acme: {enabled: true, @}}", "domains: [api.example.com]")
 	f("dimensions: [{name: a, from: cert:cn}]\n@", "tls: {client_auth: {mode: request, ca: …}}")
-	f("dimensions: [{name: a, from: jwt:sub}]\n@", "jwt: {jwks_url: …}")
+	f("dimensions: [{name: a, from: jwt:sub}]\n@", "jwt: {jwks_url: …, audience: …}")
 	f("pools: [{name: a, @}]", `endpoints: [{address: "127.0.0.1:9001"}]`, "demo: {}")
 	const pool, policy = "pools: [{name: a, endpoints: [{address: a:1}], ", "policies: [{name: a, limit: 5, "
 	f(pool+"balance: maglev, @}]", "hash_on: ip")

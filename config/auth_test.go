@@ -24,7 +24,6 @@ func TestAuthWarnings(t *testing.T) {
 	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]\ndimensions: [{name: customer, from: host}]", "")
 	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
 	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "always returns 401")
-	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "set `audience`")
 
 	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
 	f(bySubject, "add `auth: {require: [jwt]}` to the policy's routes")

@@ -51,8 +51,6 @@ func (k *checker) checkAuth() {
 		}
 		if r.Auth != nil {
 			k.checkRouteAuth(r.Auth, path+"auth.")
-		} else if r.Cache.Shared {
-			k.fault(path+"cache.shared", "the route has no `auth` section, so all clients already share cached responses: remove this key")
 		}
 	}
 }
@@ -214,7 +212,7 @@ func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 	issuers := namesOf(k.c.tokenIssuers(), func(s *Issuer) string { return s.Name })
 	if len(issuers.list) == 0 && !k.faultyBelow("jwt") && !k.faultyBelow("auth") {
 		k.fault(path+"require", "no JWT issuer is configured%s",
-			inFile("; add `auth: {issuers: [{name: …, issuer: https://…}]}` at the top level"))
+			inFile("; add `auth: {issuers: [{name: …, issuer: https://…, audience: …}]}` at the top level"))
 		return
 	}
 	for i, claim := range t.Claims {

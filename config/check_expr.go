@@ -220,7 +220,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 	case kind == "form" && strings.Contains(arg, "[]"):
 		k.fault(path, "[] selects multiple values, but a dimension can have only one: use a field such as form:user[email]")
 	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
-		k.fault(path, "no JWT verification keys are configured; add `jwt: {jwks_url: …}` at the top level, or set jwt.jwks_file or jwt.secret")
+		k.fault(path, "no JWT verification keys are configured; add `jwt: {jwks_url: …, audience: …}` at the top level, or set jwt.jwks_file or jwt.secret")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):
 		k.fault(path, "%s is not a valid %s name: use letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)
 	}

@@ -363,6 +363,9 @@ func (k *checker) checkFallback(r *Route, path string) {
 	}
 	if f.Respond != nil {
 		k.checkRespond(f.Respond, path+".respond")
+		if !k.given(path + ".respond.status") {
+			f.Respond.Status = 0
+		}
 	}
 	if f.Pool != "" {
 		k.checkReference(path+".pool", "pool", f.Pool, &k.pools)

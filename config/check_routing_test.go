@@ -40,7 +40,6 @@ routes:
 		"{name: b, match: {path: /ops/b, listeners: [inner]}, respond: {}}":        "no request reaches the route b",
 		"{name: b, match: {path: /ops/b}, respond: {}}":                            "",
 		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "",
-		"{name: b, pool: p}": "skip the listeners of the route ops through the route b (for example, GET /example at the listener web)",
 	} {
 		c, err := Parse("test.yaml", []byte(head+route), func(string) (string, bool) { return "", false })
 		if err != nil {
@@ -49,5 +48,9 @@ routes:
 		if got := c.Warnings(time.Now()); !strings.Contains(got.Error(), want) || want == "" && got != nil {
 			t.Errorf("%s: got %v, want %q", route, got, want)
 		}
+	}
+	const want = "skip the listeners of the route ops through the route b (for example, GET /example at the listener web)"
+	if got := faultsIn(head + "{name: b, pool: p}"); !strings.Contains(got.Error(), want) {
+		t.Errorf("got %v, want %q", got, want)
 	}
 }

@@ -201,13 +201,13 @@ func loadGuardedTeam(t *testing.T) *Config {
 		"l.txt":        "10.0.0.1\n10.0.0.2\n",
 		"teams/a.yaml": guardedTeam,
 		"teams/z.yaml": "routes: [{name: rest, pool: p}]",
-	}.mustLoad(t)
+	}.mustLoadWithHoles(t)
 }
 
 func TestIncludedFileCutAtEveryByte(t *testing.T) {
 	whole := loadGuardedTeam(t)
 	for n := range len(guardedTeam) - 1 {
-		cut, err := folder{"teams/a.yaml": guardedTeam[:n]}.load(t)
+		cut, err := folder{"teams/a.yaml": guardedTeam[:n]}.loadWithHoles(t)
 		if err == nil && cut.ExposedSince(whole) == nil {
 			t.Errorf("no exposure is reported for\n%s", guardedTeam[:n])
 		}
@@ -230,7 +230,7 @@ func TestOpenedSince(t *testing.T) {
 		{edit("deny:", "#"), "lost its deny list", false},
 	} {
 		before := loadGuardedTeam(t)
-		all, suspect := c.change.mustLoad(t).OpenedSince(before)
+		all, suspect := c.change.mustLoadWithHoles(t).OpenedSince(before)
 		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
 			t.Errorf("%v: got %v and %v", c.change, all, suspect)
 		}
@@ -257,8 +257,8 @@ func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
 		admin("'*.test'"):                                                          "",
 	} {
 		loadGuardedTeam(t)
-		before := site(admin("a.test")).mustLoad(t)
-		all, suspect := site(routes).mustLoad(t).exposedSince(before)
+		before := site(admin("a.test")).mustLoadWithHoles(t)
+		all, suspect := site(routes).mustLoadWithHoles(t).exposedSince(before)
 		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) || suspect != nil {
 			t.Errorf("%s: got %v and %v", routes, all, suspect)
 		}
@@ -272,8 +272,8 @@ func TestEndOfMaintenanceOpensNothing(t *testing.T) {
 		during := folder{
 			"teams/0.yaml": "routes: [{name: maintenance, match: {" + match + "}, respond: {status: 503}}]",
 			"teams/z.yaml": strings.Replace(added, "{name: new, match: {path: /new}, pool: p}, ", "", 1),
-		}.mustLoad(t)
-		all, suspect := folder{"teams/0.yaml": "-", "teams/z.yaml": added}.mustLoad(t).exposedSince(during)
+		}.mustLoadWithHoles(t)
+		all, suspect := folder{"teams/0.yaml": "-", "teams/z.yaml": added}.mustLoadWithHoles(t).exposedSince(during)
 		if (all != nil) != opens || (suspect != nil) != opens {
 			t.Errorf("%s: got %v and %v", match, all, suspect)
 		}
@@ -285,8 +285,8 @@ func TestProtectedRouteMayReplaceItsMaintenancePage(t *testing.T) {
 	if ids := before.VanishedSince(before); ids != nil {
 		t.Errorf("%v have vanished without a change", ids)
 	}
-	during := folder{"teams/a.yaml": "routes: [{name: down, match: {path: '/staff/*'}, respond: {status: 503}}]"}.mustLoad(t)
-	after := folder{"teams/a.yaml": "routes: [{name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
+	during := folder{"teams/a.yaml": "routes: [{name: down, match: {path: '/staff/*'}, respond: {status: 503}}]"}.mustLoadWithHoles(t)
+	after := folder{"teams/a.yaml": "routes: [{name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]"}.mustLoadWithHoles(t)
 	if all, _ := after.exposedSince(during); all != nil {
 		t.Errorf("got %v", all)
 	}
@@ -298,8 +298,8 @@ func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 		"main.yaml":    withGreenPool(doorMain),
 		"teams/0.yaml": "routes: [{name: down, respond: {status: 503}}]",
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p, allow: [10.0.0.1]}]",
-	}.mustLoad(t)
-	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoad(t).exposedSince(during)
+	}.mustLoadWithHoles(t)
+	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoadWithHoles(t).exposedSince(during)
 	if !strings.Contains(all.Error(), "no longer use the same pool") {
 		t.Errorf("got %v", all)
 	}
@@ -310,9 +310,9 @@ func TestExposuresAtOtherListeners(t *testing.T) {
 	tied := folder{
 		"main.yaml":    withListener("address: ':8001'"),
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a, listeners: [web]}, pool: p}]",
-	}.mustLoad(t)
+	}.mustLoadWithHoles(t)
 	for text, want := range map[string]string{routeA: "lost its listeners", "-": "through the route rest"} {
-		if all, _ := (folder{"teams/a.yaml": text}).mustLoad(t).exposedSince(tied); !strings.Contains(all.Error(), want) {
+		if all, _ := (folder{"teams/a.yaml": text}).mustLoadWithHoles(t).exposedSince(tied); !strings.Contains(all.Error(), want) {
 			t.Errorf("got %v, want %q", all, want)
 		}
 	}
@@ -323,8 +323,8 @@ func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
 	before := folder{
 		"teams/a.yaml": "routes: [{name: a, match: {path: /admin/a}, pool: p, allow: [10.0.0.1]}]",
 		"teams/b.yaml": "routes: [{name: b, match: {path: '/admin/*'}, pool: p, allow: [10.0.0.1]}]",
-	}.mustLoad(t)
-	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); all != nil {
+	}.mustLoadWithHoles(t)
+	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoadWithHoles(t).exposedSince(before); all != nil {
 		t.Error(all)
 	}
 }
@@ -342,8 +342,14 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not expanded",
 	} {
 		t.Chdir(t.TempDir())
-		c := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: a, pool: p, " + keys + "}]", "teams/b.yaml": orders}.mustLoad(t)
-		if got := c.AccessWarnings(); !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
+		files := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: a, pool: p, " + keys + "}]", "teams/b.yaml": orders}
+		var got Faults
+		if want == takesSome {
+			got = files.refusal(t)
+		} else {
+			got = files.mustLoad(t).AccessWarnings()
+		}
+		if !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
 			t.Errorf("%s: got %v, want %q", keys, got, want)
 		}
 	}
@@ -371,7 +377,7 @@ func TestSavedFiles(t *testing.T) {
 	whole := loadGuardedTeam(t)
 	saved := whole.SaveFiles()
 	for text, isDamaged := range map[string]bool{"-": true, guardedTeam[:strings.Index(guardedTeam, "    auth")]: true, routeA: false} {
-		now := folder{"teams/a.yaml": text}.mustLoad(t)
+		now := folder{"teams/a.yaml": text}.mustLoadWithHoles(t)
 		if before, err := now.FromSaved(saved); err != nil || before.Hash() != whole.Hash() {
 			t.Errorf("%q: the copy differs from the original, with the error %v", text, err)
 		}
@@ -390,7 +396,7 @@ func TestAnotherReleaseDirectory(t *testing.T) {
 		"next/main.yaml":    doorMain,
 		"next/l.txt":        "10.0.0.1\n",
 		"next/teams/z.yaml": "routes: [{name: rest, pool: p, deny: ['file:l.txt']}]",
-	}.mustLoad(t)
+	}.mustLoadWithHoles(t)
 	next, err := Source{Name: "next/main.yaml"}.Load()
 	if err != nil {
 		t.Fatal(err)

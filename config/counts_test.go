@@ -84,7 +84,7 @@ func TestNewKeysSuitOlderGateways(t *testing.T) {
 	if strings.Contains(string(view), "shared_count") || strings.Count(string(view), `"name"`) != 1 {
 		t.Errorf("the view has new keys: %s", view)
 	}
-	for _, text := range []string{file("shared_count: true, ", ""), file("", "name: gold, "), file("", "") + "cluster: {max_wait: 1s}"} {
+	for _, text := range []string{file("shared_count: true, ", ""), file("", "name: gold, "), file("", "") + "cluster: {enabled: false, max_wait: 1s}"} {
 		if parseCounts(t, text).Hash() == released {
 			t.Errorf("the hash ignores a key of %s", text)
 		}

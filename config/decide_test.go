@@ -61,9 +61,6 @@ prices: [{name: tokens, currency: EUR, price: 1}]
 
 		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]": "cannot be queued",
 		rlsListener + rlsRules("{match: [a]}") + onePolicy:                    "has no effect",
-		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                 "any client that can connect",
-
-		nginxListener + `routes: [{name: r, auth: {require: [key]}, cors: {origins: ["https://a.test"]}}]`: "forwards CORS preflights",
 
 		rlsListener + rlsRules("{match: [a], policy: p, overdraw: true}") + onePolicy +
 			"\nprices: [{name: calls, currency: EUR, price: 1}]": "is not billed",

@@ -97,7 +97,7 @@ func NeighborRules(neighbors []Neighbor, routes []Route, rules []route.Rule) (de
 }
 
 // OpenedSince returns the guards and limits that previous had, and that c lacks. suspect has those that open a route because its
-// file has gone or is cut short. Both are empty unless previous has included files, address lists or shared settings.
+// file has gone or is empty. Both are empty unless previous has included files, address lists or shared settings.
 // Neither Config may have stored changes.
 //
 // Deprecated: Use [Config.ExposedSince].
@@ -212,7 +212,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	previous, err := c.rebuild(&parser{env: c.variablesFor(&saved), ignoredKeys: uncomparedKeys}, saved.Text, inputs)
+	previous, err := c.rebuild(&parser{env: c.variablesFor(&saved), ignoredKeys: uncomparedKeys, hasRun: true}, saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
@@ -328,7 +328,7 @@ func (c *Config) Repaired(data []byte) (*Config, error) {
 		})
 		inputs.searches[pattern] = found
 	}
-	return c.rebuild(new(parser), c.source.text, inputs)
+	return c.rebuild(&parser{hasRun: true}, c.source.text, inputs)
 }
 
 // CredentialDimensions names the dimensions that are secret, and the key of a check, which may be one.

@@ -261,7 +261,7 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		var active *Config
 		var all Faults
 		for _, s := range c.steps {
-			next := folder{"main.yaml": s.main, "teams/a.yaml": "routes: [" + s.routes + "]"}.mustLoad(t)
+			next := folder{"main.yaml": s.main, "teams/a.yaml": "routes: [" + s.routes + "]"}.mustLoadWithHoles(t)
 			if active != nil {
 				next.RecordRetiredServers(active)
 				all, _ = next.OpenedSince(active)

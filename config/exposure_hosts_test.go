@@ -97,7 +97,7 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		with := func(routes string) *Config {
-			return folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
+			return folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoadWithHoles(t)
 		}
 		before := with(c.before)
 		after := with(c.after)
@@ -185,7 +185,7 @@ func TestNewHostNamesEachProtectedPath(t *testing.T) {
 		"{name: metrics, match: {hosts: [a.test], path: /metrics}, respond: {status: 404}}, "
 	t.Chdir(t.TempDir())
 	with := func(hosts string) *Config {
-		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + guards + "{name: site, match: {hosts: [" + hosts + "]}, pool: p}]"}.mustLoad(t)
+		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + guards + "{name: site, match: {hosts: [" + hosts + "]}, pool: p}]"}.mustLoadWithHoles(t)
 	}
 	before := with("a.test")
 	all, _ := with("a.test, b.test").exposedSince(before)

@@ -50,8 +50,8 @@ func TestDeletedFileOfAGuard(t *testing.T) {
 			"main.yaml":    withListener(c.other) + "plans: [{name: free}]\ntrusted_proxies: [127.0.0.1/32]",
 			"teams/a.yaml": "routes: [{name: a, pool: p, " + c.guard + "}]",
 			"teams/z.yaml": "routes: [{name: rest, match: {" + c.rest + "}, pool: p}]",
-		}.mustLoad(t)
-		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); len(suspect) != 1 {
+		}.mustLoadWithHoles(t)
+		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoadWithHoles(t).exposedSince(before); len(suspect) != 1 {
 			t.Errorf("%+v: got %v", c, suspect)
 		}
 	}
@@ -144,8 +144,8 @@ func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
 		"plans: [{name: free%s}]":             "so it now allows all of them",
 	} {
 		loadGuardedTeam(t)
-		before := folder{"teams/b.yaml": fmt.Sprintf(text, ", routes: [rest]")}.mustLoad(t)
-		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).exposedSince(before); !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
+		before := folder{"teams/b.yaml": fmt.Sprintf(text, ", routes: [rest]")}.mustLoadWithHoles(t)
+		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoadWithHoles(t).exposedSince(before); !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
 			t.Errorf("got %v, want %q", all, want)
 		}
 	}
@@ -153,8 +153,8 @@ func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
 
 func TestListenerThatLosesItsList(t *testing.T) {
 	loadGuardedTeam(t)
-	before := folder{"main.yaml": withListener("address: ':1', allow: [10.0.0.0/8]")}.mustLoad(t)
-	all, _ := folder{"main.yaml": withListener("address: ':1'")}.mustLoad(t).exposedSince(before)
+	before := folder{"main.yaml": withListener("address: ':1', allow: [10.0.0.0/8]")}.mustLoadWithHoles(t)
+	all, _ := folder{"main.yaml": withListener("address: ':1'")}.mustLoadWithHoles(t).exposedSince(before)
 	if !strings.Contains(all.Error(), "the listener other has lost") {
 		t.Errorf("got %v", all)
 	}
@@ -177,8 +177,8 @@ func TestGuardsLostInsideAList(t *testing.T) {
 		"  auth:\n    require: [key]\n    scopes:\n    - read\n": "    - write\n",
 	} {
 		loadGuardedTeam(t)
-		saved := folder{"teams/a.yaml": start + kept + lost}.mustLoad(t).SaveFiles()
-		if got := (folder{"teams/a.yaml": start + kept}).mustLoad(t).GuardsLostSince(saved); len(got) != 1 {
+		saved := folder{"teams/a.yaml": start + kept + lost}.mustLoadWithHoles(t).SaveFiles()
+		if got := (folder{"teams/a.yaml": start + kept}).mustLoadWithHoles(t).GuardsLostSince(saved); len(got) != 1 {
 			t.Errorf("without %q: got %v, want one route", lost, got)
 		}
 	}

@@ -36,9 +36,9 @@ func TestExposedSince(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			before := c.before.mustLoad(t)
+			before := c.before.mustLoadWithHoles(t)
 			var got []string
-			for _, e := range c.after.mustLoad(t).ExposedSince(before) {
+			for _, e := range c.after.mustLoadWithHoles(t).ExposedSince(before) {
 				got = append(got, e.Kind+" "+e.Name)
 			}
 			if !slices.Equal(got, c.want) {
@@ -84,7 +84,7 @@ func TestOnlyDeletedAndEmptyFilesAreLost(t *testing.T) {
 		strings.Replace(guardedTeam, "deny:", "#", 1):        false,
 	} {
 		before := loadGuardedTeam(t)
-		after := folder{"teams/a.yaml": text}.mustLoad(t)
+		after := folder{"teams/a.yaml": text}.mustLoadWithHoles(t)
 		if got := after.exposedByLostFiles(before); (got != nil) != isVanished || after.ExposedSince(before) == nil {
 			t.Errorf("%q: got %v and %v", text, got, after.ExposedSince(before))
 		}
@@ -159,7 +159,7 @@ func TestReleasedCopyOfFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole := loadGuardedTeam(t)
-	now := folder{"teams/a.yaml": "-"}.mustLoad(t)
+	now := folder{"teams/a.yaml": "-"}.mustLoadWithHoles(t)
 	before, err := now.FromSaved(saved)
 	if err != nil || before.Hash() != whole.Hash() {
 		t.Fatalf("the copy differs from the original, with the error %v", err)

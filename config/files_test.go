@@ -76,8 +76,8 @@ node: {zone: "${ZONE}"}`), func(name string) (string, bool) { return env[name], 
 const everyFile = oneListener + `node: {data_dir: data}
 telemetry: {access_log: {output: page.html}}
 admin: {cert: a.pem, key: a.key, tokens: [{name: a, token: "file:token"}]}
-tls: {certificates: [{cert: a.pem, key: ./a.key}], client_auth: {ca: a.pem}, acme: {ca_file: a.pem}}
-jwt: {jwks_file: jwks.json}
+tls: {certificates: [{cert: a.pem, key: ./a.key}], client_auth: {mode: none, ca: a.pem}, acme: {enabled: false, ca_file: a.pem}}
+jwt: {audience: api, jwks_file: jwks.json}
 redis: {addresses: ["127.0.0.1:6379"], tls: true, ca: a.pem}
 pools:
 - {name: p, endpoints: [{address: "127.0.0.1:1"}], tls: {enabled: true, ca: a.pem, cert: a.pem, key: a.key}}

@@ -125,9 +125,12 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 	case *TLS, *ClientAuth:
 		return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS })
 	case *Issuer:
+		if g.key == "audience" {
+			return !owner.AnyAudience
+		}
 		return g.key != "secret" || owner.JWKSURL+owner.JWKSFile == ""
 	case *JWT:
-		return owner.hasKeys()
+		return owner.hasKeys() && (g.key != "audience" || !owner.AnyAudience)
 	case *Route:
 		return (g.key != "match" || widens) && (g.key != "respond" || decides && owner.Pool == "")
 	case *Match:

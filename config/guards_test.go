@@ -36,7 +36,7 @@ func TestEmptyGuards(t *testing.T) {
 	}
 	const (
 		route  = "routes: [{name: a, respond: {}, "
-		tokens = "jwt: {jwks_url: 'https://a.test'}\n" + route
+		tokens = "jwt: {jwks_url: 'https://a.test', audience: api}\n" + route
 	)
 	f(route+"auth: @}]", "{require: []}", refused, refused)
 	f(route+"allow: @}]", "[]", refused, refused)
@@ -49,14 +49,16 @@ func TestEmptyGuards(t *testing.T) {
 	f("plans: [{name: free, routes: @}]", "[]", refused, warned)
 	f("admin: {tokens: @}", "[]", refused, warned)
 	f("admin: {tokens: [{name: a, token: @}]}", `""`, refused, refused)
-	f("jwt: {jwks_url: 'https://a.test', audience: @}", `""`, refused, warned)
-	f("auth: {issuers: [{name: a, issuer: 'https://a.test', audience: @}]}", `""`, refused, warned)
+	const secret = "secret: 0123456789abcdef0123456789abcdef"
+	f("jwt: {"+secret+", audience: @}", `""`, refused, warned)
+	f("auth: {issuers: [{name: a, issuer: 'https://a.test', "+secret+", audience: @}]}", `""`, refused, warned)
 	f("routes: [&a {name: a, respond: {}, allow: [10.0.0.0/8]}, {<<: *a, name: b, allow: @}]", "[]", refused, refused)
 	f(route+"match: {hosts: @}}, {name: b, respond: {status: 403}}]", "[]", warned, warned)
 
 	// These guard nothing.
 	f(route+"match: {hosts: @}}]", "[]", warned, fine)
 	f("jwt: {audience: @}", `""`, fine, fine)
+	f("jwt: {jwks_url: 'https://a.test', any_audience: true, audience: @}", `""`, fine, fine)
 	f(route+"auth: {require: [key], jwt: {claims: @}}}]", "[]", fine, fine)
 	f(route+"auth: {require: [key], default_plan: @}}]", `""`, fine, fine)
 	f("tls: {client_auth: @}", "{}", fine, fine)

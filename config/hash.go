@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"hash"
 	"math"
+	"net/http"
 	"reflect"
 	"slices"
 	"strconv"
@@ -44,6 +45,14 @@ func (c *Config) withFormerDefaults() *Config {
 		}
 		if l.IsDefault("limits.idle_timeout") {
 			l.Limits.IdleTimeout = time.Minute
+		}
+	}
+	former.Routes = slices.Clone(c.Routes)
+	for i := range former.Routes {
+		if fallback := &former.Routes[i].Fallback; fallback.Respond != nil && fallback.Respond.Status == 0 {
+			respond := *fallback.Respond
+			respond.Status = http.StatusOK
+			fallback.Respond = &respond
 		}
 	}
 	return &former

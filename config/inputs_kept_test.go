@@ -54,7 +54,7 @@ func TestLoadKeeping(t *testing.T) {
 		limitA  = "policies: [{name: l, limit: 1, routes: [a]}]\n"
 	)
 	twoRoutes := strings.Replace(lockedA, "routes: [", "routes: [{name: x, match: {path: /x}, pool: p}, ", 1)
-	onPoolQ := strings.Replace(lockedA, "pool: p", "pool: q", 1)
+	onPoolQ := strings.NewReplacer("pool: p", "pool: q", "match: {", "match: {exact_spelling: true, ").Replace(lockedA)
 	shared := strings.Replace(lockedA, "allow: [10.0.0.1]", "use: s", 1)
 	for name, test := range map[string]struct {
 		start folder

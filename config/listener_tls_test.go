@@ -57,8 +57,12 @@ policies: [{name: p, limit: 1, dimensions: [cn]}]`
 		t.Helper()
 		text := "tls: {" + hostCertificates + ", client_auth: " + topLevel + "}\n" +
 			"listeners: [{name: web, address: ':8443', tls: true, client_auth: " + own + ", " + rest
-		if got := warned(t, text, time.Now()); strings.Contains(got, warning) != want {
-			t.Errorf("%s\nhas the warnings %s", text, got)
+		got := faultsIn(text).Error()
+		if got == "" {
+			got = warned(t, text, time.Now())
+		}
+		if strings.Contains(got, warning) != want {
+			t.Errorf("%s\nhas the messages %s", text, got)
 		}
 	}
 	f(none, require, rls, unguarded, false)

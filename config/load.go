@@ -76,8 +76,13 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	if c.Node.Name == "" && p.review == nil {
 		c.Node.Name, _ = os.Hostname()
 	}
-	check(&c, root, faults)
+	c.HasGeneratedRoutes = p.hasGeneratedRoutes
+	k := check(&c, root, faults)
 	expandAddressLists(&c, root, faults)
+	isKnownToRun := p.previous != nil || p.hasRun
+	if faults.err() == nil && !isKnownToRun {
+		k.checkSafety()
+	}
 	if faults.err() != nil {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
@@ -94,6 +99,7 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 		p.env = s.env
 	}
 	p.inputs = inputs
+	p.hasGeneratedRoutes = c.HasGeneratedRoutes
 	if err := p.read(main); err != nil {
 		return nil, err
 	}
@@ -102,12 +108,11 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 		return nil, faults.err()
 	}
 	built.source.ignored = s.ignored
-	built.HasGeneratedRoutes = c.HasGeneratedRoutes
 	return built, nil
 }
 
 // check records every fault of c that decoding could not see. It is silent about paths that have a fault already.
-func check(c *Config, root *yaml.Node, faults *faultList) {
+func check(c *Config, root *yaml.Node, faults *faultList) *checker {
 	k := &checker{c: c, root: root, faults: faults, known: &known{}, addressFiles: c.source.addressFiles}
 	k.auto = c.source.auto
 	c.known = k.known
@@ -166,4 +171,5 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkGuards()
 	k.noteOmissions()
 	k.implyRequestLimits()
+	return k
 }

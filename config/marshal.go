@@ -151,6 +151,9 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if isRespond && f.key == "body" && respond.File != "" {
 			continue
 		}
+		if isRespond && f.key == "status" && respond.Status == 0 {
+			continue
+		}
 		if f.list && len(splitList(value.String())) > 1 {
 			value = reflect.ValueOf(splitList(value.String()))
 		}

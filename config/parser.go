@@ -20,6 +20,9 @@ type parser struct {
 
 	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
 
+	hasGeneratedRoutes bool // see Source.GeneratedRoutes
+	hasRun             bool // see Source.HasRun
+
 	composition // its inputs must be set before read
 
 	text  []byte

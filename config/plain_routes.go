@@ -10,6 +10,7 @@ import (
 	"weir/config/internal/exposure"
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
+	"weir/internal/match/expr"
 	"weir/internal/net/socket"
 )
 
@@ -50,7 +51,12 @@ func (c *Config) forExposures() *exposure.Config {
 		kinds[policyLimit+c.Policies[i].Name] = c.Policies[i].kind()
 	}
 	isActive := func(p *Policy) bool { return p.Mode != "off" && !p.api }
-	return &exposure.Config{Set: c.routeSet(), Limits: c.limitsByRoute(isActive), PolicyKinds: kinds}
+	return &exposure.Config{
+		Set:          c.routeSet(),
+		Limits:       c.limitsByRoute(isActive),
+		PolicyKinds:  kinds,
+		PathPrefixes: func(when string) []string { return expr.PathPrefixes(c.known.exprs.env, when) },
+	}
 }
 
 // kind returns a text that is equal for policies which count the same thing, under the same condition and in the same mode.
@@ -156,10 +162,13 @@ func (a *RouteAuth) plain() *routeset.Auth {
 		AnonymousPlan: a.AnonymousPlan,
 		DefaultPlan:   a.DefaultPlan,
 		DeniesUnknown: a.UnknownCustomer == "deny",
-		Details:       []any{a.WithoutScopes, &a.JWT, &a.MTLS, a.Basic, a.Forward},
+		Issuers:       a.JWT.Issuers,
+
+		DeniesUnscoped: a.WithoutScopes == "deny" && len(a.Scopes) > 0,
+		Details:        map[string]any{"jwt": a.JWT.Customer, "mtls": a.MTLS, "basic": a.Basic, "forward": a.Forward},
 	}
 	for _, c := range a.JWT.Claims {
-		plain.Claims = append(plain.Claims, routeset.Claim{Name: c.Name, HasValues: len(c.Values) > 0})
+		plain.Claims = append(plain.Claims, routeset.Claim{Name: c.Name, Values: c.Values})
 	}
 	return plain
 }

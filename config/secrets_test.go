@@ -73,7 +73,7 @@ func TestSecretsInExpressions(t *testing.T) {
 func TestNoViewOfAConfigurationHasASecret(t *testing.T) {
 	c, err := parseWithPlants(secretDimensions + `
   - {name: session, from: "cookie:s", default: PLANT4}
-jwt: {jwks_url: "https://idp.test/keys?x=PLANT5"}
+jwt: {audience: api, jwks_url: "https://idp.test/keys?x=PLANT5"}
 alerts: {receivers: [{name: chat, type: command, command: [echo, "https://chat.test/PLANT6"]}]}
 backpressure: {queue: {by: api_key, weights: [{value: PLANT7, weight: 2}]}}
 pools:

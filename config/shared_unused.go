@@ -35,9 +35,6 @@ func (c *Config) dropUnusedSettings(r *Route, own *yaml.Node) {
 	if hasNothingToCache && inherits("cache.enabled") {
 		r.Cache.Enabled = false
 	}
-	if r.Auth == nil && inherits("cache.shared") {
-		r.Cache.Shared = false
-	}
 	lacksCaller := r.Sticky != "" && r.Auth == nil && slices.Contains(c.CallerDimensions(), r.Sticky)
 	if (len(r.Split) == 0 || lacksCaller) && inherits("sticky") {
 		r.Sticky = ""

@@ -10,15 +10,14 @@ import (
 func TestUnusedSharedSettingsAreNoErrors(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for setting, route := range map[string]string{
-		"compress: {enabled: true}":            "redirect: {to: /new}",
-		"cache: {enabled: true}":               "respond: {}",
-		"cache: {enabled: true, ttl: 1m}":      "pool: p, match: {methods: [POST]}",
-		"cache: {enabled: true, shared: true}": "pool: p",
-		"request: {json: {remove: [a]}}":       "respond: {}",
-		"response: {json: {remove: [a]}}":      "redirect: {to: /new}",
-		"api: openai":                          "redirect: {to: /new}",
-		"sticky: ip":                           "pool: p",
-		"rewrite: {forward_prefix: true}":      "pool: p",
+		"compress: {enabled: true}":       "redirect: {to: /new}",
+		"cache: {enabled: true}":          "respond: {}",
+		"cache: {enabled: true, ttl: 1m}": "pool: p, match: {methods: [POST]}",
+		"request: {json: {remove: [a]}}":  "respond: {}",
+		"response: {json: {remove: [a]}}": "redirect: {to: /new}",
+		"api: openai":                     "redirect: {to: /new}",
+		"sticky: ip":                      "pool: p",
+		"rewrite: {forward_prefix: true}": "pool: p",
 	} {
 		const routes = "routes: [{name: a, match: {path: /a}, pool: p}, {name: b, %s, %s}]\n"
 		shared := doorBase + fmt.Sprintf("route_settings: {all: {%s}}\n"+routes, setting, route, "use: all")

@@ -25,9 +25,14 @@ type Source struct {
 	Flags *pflag.FlagSet // prepared by AddFlags; may be nil
 
 	// GeneratedRoutes says that a program has written the routes, for teams that don't trust each other. Such routes overlap on
-	// purpose, so they get no warnings. Their conditions read the first value of a field, and reject no request that repeats it.
+	// purpose, so they get no warnings, and may skip each other's guards.
+	// Their conditions read the first value of a field, and reject no request that repeats it.
 	// A path with %2F must pass the guards of both its readings.
 	GeneratedRoutes bool
+
+	// HasRun says that the configuration is an earlier one, which is loaded only to be compared. It may have holes that a
+	// gateway refuses, so that the edit which closes them can be reviewed.
+	HasRun bool
 }
 
 // overridable holds the keys that have a single value and are not inside a list.
@@ -140,7 +145,7 @@ func (s Source) Parse(name string, data []byte) (*Config, error) {
 }
 
 func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error) {
-	p := &parser{path: s.Name, name: name, env: os.LookupEnv}
+	p := &parser{path: s.Name, name: name, env: os.LookupEnv, hasGeneratedRoutes: s.GeneratedRoutes, hasRun: s.HasRun}
 	p.inputs = inputs
 	inputs.mainText = data
 	v := viper.NewWithOptions(viper.WithDecoderRegistry(codec{p}))
@@ -178,7 +183,6 @@ func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error)
 	}
 	slices.Sort(ignored)
 	c.source.ignored = ignored
-	c.HasGeneratedRoutes = s.GeneratedRoutes
 	return c, nil
 }
 
@@ -245,13 +249,13 @@ func (s Source) LoadForReview(vars map[string]string) (*Review, error) {
 	return s.loadForReview(vars, newInputs(s.Name))
 }
 
-// CheckText returns the validation errors of a configuration that will run on another machine. It reads no file and no variable,
+// CheckText returns the validation errors of a generated configuration for another machine. It reads no file and no variable,
 // so the text may come from someone who must not see this machine's. The text can't use include or relative address lists.
 func CheckText(text []byte, vars map[string]string) Faults {
 	const name = "config.yaml"
 	inputs := newInputs(name)
 	inputs.withoutDisk = true
-	review, err := Source{Name: name, Text: text}.loadForReview(vars, inputs)
+	review, err := Source{Name: name, Text: text, GeneratedRoutes: true}.loadForReview(vars, inputs)
 	faults, _ := errors.AsType[Faults](err)
 	for _, unknown := range review.Unknown {
 		if strings.HasPrefix(unknown, "${") {
@@ -271,6 +275,8 @@ func (s Source) loadForReview(vars map[string]string, inputs *Inputs) (*Review, 
 		return r, Faults{{File: s.Name, Line: 1, Col: 1, Message: problem}}
 	}
 	p := &parser{name: filepath.Base(s.Name), review: r, explains: inputs.withoutDisk}
+	p.hasGeneratedRoutes = s.GeneratedRoutes
+	p.hasRun = s.HasRun
 	var missing []string
 	p.env = func(name string) (string, bool) {
 		value, isSet := vars[name]

@@ -68,7 +68,7 @@ type Node struct {
 
 	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the rate limit and quota counters in the usage.postgres database (or else in control.postgres), so that the counters survive even if every gateway loses its disk. Changing this setting requires a restart"`
 
-	RefuseVanishedFiles bool `yaml:"refuse_vanished_files" sparse:"view" doc:"if true, an automatic reload fails when a deleted or truncated included file would expose a protected route. weir reload and a restart still apply the files"`
+	RefuseVanishedFiles bool `yaml:"refuse_vanished_files" sparse:"view" doc:"if true, SIGHUP keeps the last content of a deleted or empty included file that protects a route, as an automatic reload does. weir reload and a restart still drop it"`
 
 	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" auto:"listed" doc:"memory for all JSON bodies being read or transformed; when it runs short, requests to the pool that holds the most get 503. Bodies that are still arriving can use at most half. The default shrinks to fit a memory limit"`
 
@@ -81,7 +81,7 @@ type Node struct {
 // Admin is the operator's listener.
 type Admin struct {
 	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"address for the admin API, /metrics, /livez and /readyz. A non-loopback address requires 'tokens', plus either 'cert' and 'key' or 'insecure'"`
-	Tokens   []Token `yaml:"tokens" opens:"the admin API needs no token" empty:"warn if written" doc:"bearer tokens for the admin API; optional on a loopback address"`
+	Tokens   []Token `yaml:"tokens" opens:"the admin API needs no token" empty:"warn if written" doc:"bearer tokens for the admin API. Without them, it accepts only direct calls on loopback, and on Linux only root, weir's user and its group can make changes"`
 	Cert     string  `yaml:"cert" doc:"certificate (PEM file) that enables TLS on the admin address; requires the 'key' setting"`
 	Key      string  `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	Insecure bool    `yaml:"insecure" doc:"if true, tokens can be sent in plaintext to a non-loopback address"`
@@ -116,7 +116,7 @@ type Listener struct {
 
 	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. Use nginx, ingress-nginx, traefik or caddy for the named proxy's forward auth, 'rls' for Envoy's rate limit service, or 'check' for POST /api/v1/check"`
 
-	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"if true, forward auth requires a credential for CORS preflights too. Use it when the proxy handles preflights itself"`
+	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"if true, forward auth requires a credential for CORS preflights too. Use true when the proxy handles preflights, and false when the application does. It is required if a route has both 'auth' and 'cors'"`
 
 	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
 	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over the 'allow' list"`
@@ -226,7 +226,9 @@ type JWT struct {
 	Refresh  Duration `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
 	Secret   Secret   `yaml:"secret" untrimmed:"true" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
 	Issuer   string   `yaml:"issuer" opens:"tokens from any issuer are accepted" empty:"warn if written" doc:"required value of the iss claim; default: any"`
-	Audience string   `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud; default: any"`
+	Audience string   `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud. Public keys need it, unless 'any_audience' is set"`
+
+	AnyAudience bool `yaml:"any_audience" sparse:"view" doc:"if true, 'audience' is not needed, and tokens that were issued for other APIs are accepted too"`
 
 	// Headers is a pointer, so that JWT stays comparable.
 	Headers *[]OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request to jwks_url; at most 32"`

@@ -18,13 +18,14 @@ type Auth struct {
 type Issuer struct {
 	Name     string `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Issuer   string `yaml:"issuer" required:"true" doc:"required value of the iss claim. Unless 'jwks_url', 'jwks_file' or 'secret' is set, keys are fetched from this URL with OpenID discovery"`
-	Audience string `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud. If omitted, tokens issued for other APIs are also accepted"`
+	Audience string `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud. An issuer with public keys needs it, unless 'any_audience' is set"`
 	Customer string `yaml:"customer" default:"sub" opens:"the sub claim identifies the customer" doc:"the claim that identifies the customer; dots select nested claims"`
 	Prefix   string `yaml:"prefix" opens:"the issuer's tokens can impersonate any customer" empty:"warn if written" doc:"prefix added to the customer claim, so that one issuer can't impersonate another issuer's customers"`
 
 	Tenants []string `yaml:"tenants" sparse:"view" doc:"accepted tenant IDs, for an issuer that contains {tenantid}. Customer names are prefixed with the tenant ID and a slash, unless 'customer' is 'tid'"`
 
-	SharesCustomers bool `yaml:"shares_customers" sparse:"view" doc:"set to true if this issuer intentionally shares customers with another issuer; this silences the warning"`
+	AnyAudience     bool `yaml:"any_audience" sparse:"view" doc:"if true, the issuer needs no 'audience', and tokens that it issued for other APIs are accepted too"`
+	SharesCustomers bool `yaml:"shares_customers" sparse:"view" doc:"if true, this issuer's tokens may name the same customers as another issuer's, so it needs no 'prefix'"`
 
 	JWKSURL  string           `yaml:"jwks_url" doc:"URL of the JSON Web Key Set; must use https, or http on loopback"`
 	JWKSFile string           `yaml:"jwks_file" doc:"JSON Web Key Set file that contains the public keys"`
@@ -49,7 +50,8 @@ type RouteAuth struct {
 	Optional      bool     `yaml:"optional" doc:"if true, requests without a credential are allowed as anonymous and identified by IP address. An invalid credential still gets 401"`
 	AnonymousPlan string   `yaml:"anonymous_plan" opens:"no plan restricts anonymous clients" empty:"warn if written" doc:"plan for anonymous clients; default: none"`
 	Scopes        []string `yaml:"scopes" opens:"no scopes are required" empty:"warn if written" doc:"required scopes; an API key or JWT that is missing any of them gets 403"`
-	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. 'allow' accepts these credentials, and 'deny' returns 403. Default: 'allow', with a warning"`
+	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. 'allow' accepts these credentials, and 'deny' returns 403. A route that accepts them must set it"`
+	WithoutClaims string   `yaml:"without_claims" enum:"allow" sparse:"view" doc:"with 'allow', a route whose claims have values also accepts the other credentials in 'require', which carry no claims. A route with 'scopes' doesn't need it"`
 
 	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" opens:"unknown customers are allowed" doc:"what to do when a JWT, certificate, user or auth service identifies a customer that does not exist. 'allow' accepts the request under that name, and 'deny' returns 403"`
 	DefaultPlan     string `yaml:"default_plan" opens:"clients without a plan are unrestricted" empty:"warn if written" doc:"plan for unknown customers and for customers without a plan"`

@@ -275,7 +275,7 @@ type HeaderChanges struct {
 	Remove []string      `yaml:"remove" doc:"header names to remove"`
 }
 
-// Respond is a fixed response. In a demo pool it replaces the echo.
+// Respond is a fixed response. In a demo pool it replaces the echo. In a fallback, a Status of 0 keeps that of the refusal.
 type Respond struct {
 	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code"`
 	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to 'file'"`
@@ -345,7 +345,7 @@ type MirrorEntry struct {
 // Fallback is what a client gets instead of a refusal for the reasons in On.
 type Fallback struct {
 	On      []string `yaml:"on" doc:"conditions that trigger the fallback: no_endpoint (the servers are down or drained) | breaker_open | timeout | upstream_error (a server accepted the connection, then dropped it or sent a malformed response) | limited (over a policy's limit) | shed, queue_full, queue_timeout (overload) | paused (after a server's 429)"`
-	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to 'pool'"`
+	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to 'pool'. Without a 'status', it keeps the status of the refusal that it replaces"`
 	Pool    string   `yaml:"pool" doc:"fallback pool, which is tried once"`
 }
 
@@ -370,13 +370,13 @@ type RouteCache struct {
 	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"how long a stale response is served when the upstream fails or is overloaded. The response's Cache-Control header can set this time or forbid stale responses"`
 	StaleUnderLoad       Duration `yaml:"stale_under_load" default:"1m" max:"8760h" doc:"how long a stale response is served without a refresh while a degrade level with serve_stale is active. The response's Cache-Control header can forbid stale responses, or extend this time with stale-if-error"`
 	Heuristic            Percent  `yaml:"heuristic" default:"0%" doc:"if 'ttl' is not set, a response with no explicit lifetime stays fresh for this percentage of the time since Last-Modified, up to a day. 10% is typical; 0% disables this heuristic"`
-	Key                  []string `yaml:"key" opens:"clients share cached responses that should be separate" empty:"warn" doc:"dimensions added to the cache key besides the URL and Vary, such as [tenant]"`
+	Key                  []string `yaml:"key" opens:"clients share cached responses that should be separate" empty:"warn" doc:"dimensions added to the cache key, such as [tenant]. The key always has the URL, Vary, trusted dimensions and those that the route sends upstream"`
 	Tags                 string   `yaml:"tags" default:"header:surrogate-key" doc:"response header that lists purge tags, separated by spaces or commas; an empty value disables tagging"`
 	IgnoreClient         bool     `yaml:"ignore_client" default:"true" doc:"ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age"`
-	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"if true, weir also caches responses that have Set-Cookie, and responses with no explicit lifetime when the request has Cookie. Use it only if cookies don't affect the response"`
+	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"if true, a request's cookies don't keep its response from being shared, and a response with Set-Cookie is stored without that header. Use it only if cookies don't affect the response"`
 	Coalesce             bool     `yaml:"coalesce" default:"true" doc:"concurrent requests for the same response share one upstream request"`
 
-	Shared bool `yaml:"shared" sparse:"view" doc:"if true, clients on a route with auth share cached responses. Otherwise responses are cached per client, unless 'key' includes 'customer' or 'plan'"`
+	Shared bool `yaml:"shared" sparse:"view" doc:"if true, clients share cached responses despite API keys and other headers that are named like a credential, and on a route with auth. Responses to requests with a JWT, a client certificate or a forwarded Authorization header still need public or s-maxage"`
 }
 
 // QueryRewrite changes the query that the upstream sees: remove, then set, then add.

@@ -16,7 +16,8 @@ import (
 // Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and scopes, and
 // unreachable routes. Those of policies from the API come last. It reads no file.
 func (c *Config) Warnings(now time.Time) Faults {
-	return append(c.collectWarnings(func(warn warnFunc) { c.warnOfFile(now, warn) }), c.StoredWarnings()...)
+	ofFile := c.collectWarnings(func(warn warnFunc) { c.warnOfFile(now, warn) })
+	return slices.Concat(ofFile, c.emptyFileWarnings(), c.StoredWarnings())
 }
 
 // warnOfFile finds the likely mistakes of the file.
@@ -29,9 +30,6 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 		for _, text := range bundles[path].Warnings(now) {
 			warn(path, "%s", text)
 		}
-	}
-	if c.Redis.CA != "" && !c.Redis.TLS {
-		warn("redis.ca", "the certificates are not used, and the connection is in plaintext; add `tls: true`")
 	}
 	if c.Headers.LegacyReset == "unix" && !c.Headers.Legacy {
 		warn("headers.legacy_reset", "X-RateLimit-Reset is not sent, so this setting has no effect; add `legacy: true`")
@@ -183,13 +181,8 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 	}
 }
 
-// warnOfBilling finds credentials that the books would keep, and prices that may never apply.
+// warnOfBilling finds prices that may never apply.
 func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
-	for i, name := range c.Usage.By {
-		if c.Usage.Enabled && c.Secrets().Dimension(name) && !slices.Contains(c.HashedPayers(), name) {
-			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, but appears in plaintext in the usage store, invoices and usage events: add it to usage.hash", name)
-		}
-	}
 	policies := namesOf(c.Policies, func(p *Policy) string { return p.Name })
 	warnOfPolicies := func(list string, prices []Price) {
 		for i, price := range prices { // not a fault: the policy may be in the control store, or only in old books

@@ -42,30 +42,6 @@ const (
 	topLevel    = "jwt: {jwks_url: 'https://old.test', issuer: old, audience: api}\n"
 )
 
-func TestWarningsOfCredentialsWithoutScopes(t *testing.T) {
-	const certificates = "tls: {client_auth: {mode: request, ca: testdata/pki/a.pem}}\n"
-	remedies := []string{"without_scopes: deny", "without_scopes: allow"}
-	warnsUntil(t, routeWith("require: [key, forward], scopes: [a], "+service+", @"), "clients using forward bypass", remedies...)
-	warnsUntil(t, certificates+routeWith("require: [key, mtls], scopes: [a], @"), "clients using mtls bypass", remedies...)
-	warnsNot(t, routeWith("require: [key], scopes: [a], optional: true"))
-	warnsNot(t, routeWith("require: [key, forward], "+service))
-}
-
-func TestWarningsOfIssuers(t *testing.T) {
-	anyToken := routeWith("require: [jwt]")
-	warnsUntil(t, anyToken+loginIssuer+partner+"@}", "partner can impersonate a customer of the issuer login", `prefix: "partner/"`, "shares_customers: true")
-	warnsUntil(t, anyToken+topLevel+"auth:\n issuers:\n"+partner+"@}", "of the issuer jwt", `prefix: "partner/"`)
-	warnsUntil(t, anyToken+loginIssuer+partner+"prefix: p}\n  - {name: c, issuer: 'https://c.test', audience: api, prefix: p2}", "c can impersonate")
-	warnsNot(t, anyToken+loginIssuer+"  - {name: mobile, issuer: 'https://login.test', audience: app}")
-	warnsNot(t, routeWith("require: [jwt], jwt: {issuers: [login]}")+topLevel+loginIssuer+partner+"}")
-
-	two := loginIssuer + partner + "prefix: p/}"
-	warnsUntil(t, routeWith("require: [jwt], jwt: {claims: [{name: role}], @}")+two, "(login, partner) can grant the claims", "issuers: [login]")
-	warnsUntil(t, routeWith("require: [jwt], scopes: [a], @")+two, "can grant the scopes", "jwt: {issuers: [login]}")
-	warnsNot(t, routeWith("require: [jwt], scopes: [a], jwt: {issuers: [jwt, partner]}")+topLevel+two)
-	warnsNot(t, routeWith("require: [jwt], scopes: [a]")+loginIssuer)
-}
-
 func TestAcceptsIssuer(t *testing.T) {
 	f := func(issuers, name string, want bool) {
 		t.Helper()
@@ -79,21 +55,6 @@ func TestAcceptsIssuer(t *testing.T) {
 	named := strings.Replace(loginIssuer, "name: login", "name: jwt", 1)
 	f(named, "jwt", true)
 	f(named, "", false)
-}
-
-func TestWarningsOfCallersWithoutPlan(t *testing.T) {
-	file := func(auth string) string {
-		return "plans: [{name: gold}, {name: free, routes: [other]}]\nroutes:\n" +
-			"- {name: other, match: {path: /other}, respond: {}, auth: {require: [forward], " + service + "}}\n" +
-			"- {name: api, respond: {}, auth: {" + auth + "}}\n"
-	}
-	const ann = "customers: [{name: ann}]"
-	warnsUntil(t, file("require: [forward], "+service+", @"), "the route api, which the plan free excludes",
-		"default_plan: free", "unknown_customer: deny")
-	warnsUntil(t, file("require: [key], optional: true, @"), "anonymous clients have no plan", "anonymous_plan: free")
-	warnsUntil(t, file("require: [key]")+ann, "customers without a plan may use routes that plans exclude (api)")
-	warnsNot(t, file("require: [key], unknown_customer: deny, default_plan: free")+ann)
-	warnsNot(t, file("require: [key]"))
 }
 
 func TestWarningsOfChosenDimensions(t *testing.T) {
@@ -163,71 +124,6 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 			t.Errorf("a policy from the API: %v", got)
 		}
 	}
-}
-
-func TestWarningsOfSpellingsThroughAnotherPool(t *testing.T) {
-	const (
-		want    = "of the route staff through the route rest (for example, GET /STAFF/example): use one pool for both routes"
-		key     = "auth: {require: [key]}"
-		address = "endpoints: [{address: '127.0.0.1:1'}]"
-	)
-	file := func(one, two, guard, rest string) string {
-		return "pools: [{name: one, " + one + "}, {name: two, " + two + "}]\nroutes:\n" +
-			"- {name: staff, match: {path: /staff/*, @}, pool: two, " + guard + "}\n- {name: rest, " + rest + "}\n"
-	}
-	warns := func(text string) {
-		t.Helper()
-		warnsUntil(t, text, want, "exact_spelling: true")
-	}
-	silent := func(text string) {
-		t.Helper()
-		warnsNot(t, strings.Replace(text, "@", "", 1))
-	}
-	for _, guard := range []string{key, "allow: [10.0.0.0/8]", "deny: [10.0.0.0/8]"} {
-		warns(file(address, address, guard, "pool: one"))
-		silent(file(address, address, guard, "pool: one, "+guard))
-	}
-	for _, source := range []string{"discovery: {srv: {name: app.test}}", "discovery: {kubernetes: {service: app}}"} {
-		warns(file(source, source, key, "pool: one"))
-		silent(file(source, strings.Replace(source, "app", "other", 1), key, "pool: one"))
-	}
-	warns(file(address, "endpoints: [{address: 'a.test:1'}, {address: 'localhost:1'}]", key, "split: [{pool: one, weight: 1}]"))
-	warns(file(address, address, key, "pool: one, auth: {require: [key], optional: true}"))
-
-	silent(file(address, "endpoints: [{address: '127.0.0.1:2'}]", key, "pool: one"))
-	silent(file(address, address, "", "pool: one"))
-	silent(file(address, address, key, "pool: two"))
-	silent(file(address, address, key, "split: [{pool: one, weight: 1}, {pool: two, weight: 1}]"))
-	silent(file(address, address, key, "pool: one, match: {path: /public/*}"))
-}
-
-func TestWarningOfAGuardThatAMissingHeaderSkips(t *testing.T) {
-	route := func(when string) string {
-		return "routes: [{name: no, match: {when: '" + when + "'}, respond: {status: 403}}, {name: api, respond: {}}]\n"
-	}
-	warnsUntil(t, route(`request.headers["x-client"] != "ours"`), "a request without this header or parameter skips the route no")
-	warnsUntil(t, route(`!request.query["v"].startsWith("2")`), "skips the route no")
-	warnsNot(t, route(`request.headers[?"x-client"].orValue("") != "ours"`))
-	warnsNot(t, route(`!("x-client" in request.headers) || request.headers["x-client"] != "ours"`))
-	warnsNot(t, route(`request.headers["x-client"] == "theirs"`))
-}
-
-func TestWarningOfKeysThatSkipClaims(t *testing.T) {
-	const role = ", jwt: {claims: [{name: role, values: [ops]}]}"
-	warnsUntil(t, loginIssuer+routeWith("require: [jwt, key]"+role), "any API key bypasses the claims of the route api")
-	warnsNot(t, loginIssuer+routeWith("require: [jwt, key], scopes: [admin]"+role))
-	warnsNot(t, loginIssuer+routeWith("require: [jwt]"+role))
-	warnsNot(t, loginIssuer+routeWith("require: [jwt, key], jwt: {claims: [{name: exp}]}"))
-}
-
-func TestWarningOfAProtectedPathThatLooksLikeAPrefix(t *testing.T) {
-	file := func(path, last string) string {
-		return "routes: [{name: staff, match: {path: '" + path + "'}, respond: {}, allow: [10.0.0.1]}, {name: rest, respond: {" + last + "}}]\n"
-	}
-	warnsUntil(t, file("/staff/", ""), "write /staff/* to protect those too")
-	warnsNot(t, file("/staff/*", ""))
-	warnsNot(t, file("/staff", ""))
-	warnsNot(t, file("/staff/", "status: 404"))
 }
 
 func TestWarningOfTrustingEveryAddress(t *testing.T) {

@@ -6,13 +6,8 @@ import (
 	"slices"
 )
 
-// warnOfAuth finds issuers that accept too much, weak password hashes, and limits by customer on routes that don't know their customers.
+// warnOfAuth finds weak password hashes, and limits by customer on routes that don't know their customers.
 func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
-	for i, s := range c.AuthSettings().Issuers {
-		if path := fmt.Sprintf("auth.issuers[%d]", i); s.Audience == "" && c.source.emptyGuards[path+".audience"] == "" {
-			warn(path, "tokens that %s issued for other APIs are also accepted: set `audience`", s.Name)
-		}
-	}
 	for _, path := range slices.Sorted(maps.Keys(c.source.weakHashes)) {
 		warn(path, "%s", c.source.weakHashes[path])
 	}

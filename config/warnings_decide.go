@@ -83,15 +83,10 @@ func (c *Config) warnOfDecidedRoute(r *Route, path string, warn warnFunc) {
 	if len(idle) > 0 {
 		warn(path, "forward auth can only allow or deny a request, so the route %s can't apply %s: configure the proxy to do this instead", r.Name, strings.Join(idle, ", "))
 	}
-	if _, hasCORS := c.source.locate(path + ".cors"); hasCORS && r.Auth != nil && slices.ContainsFunc(c.Listeners, passesPreflights) {
-		warn(path+".cors", "the proxy forwards CORS preflights to the endpoint unauthenticated, subject only to limits for anonymous clients; handle them in the proxy, and set `refuse_preflights: true` on the listener")
-	}
 	if r.Auth.Accepts("mtls") {
 		warn(path+".auth", "forward auth does not see client certificates, so `mtls` cannot authenticate anyone: require another credential")
 	}
 }
-
-func passesPreflights(l Listener) bool { return l.ForwardAuth() && !l.RefusePreflights }
 
 // warnOfUnseenEnd finds what a policy needs the end of a request for.
 func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
@@ -108,14 +103,6 @@ func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
 func (c *Config) warnOfRLS(warn warnFunc) {
 	if !c.decides(DecideRLS) {
 		warn("rls", "no listener serves these rules; set `decide: rls` on a listener")
-	}
-	for i := range c.Listeners {
-		l := &c.Listeners[i]
-		addr, _ := parseAddress(l.Address, false)
-		guarded := addr.isLoopback() || l.Allow != nil || c.requiresCertificates(l)
-		if l.Decide == DecideRLS && !guarded {
-			warn(fmt.Sprintf("listeners[%d]", i), "any client that can connect to %s can spend and refund any limit; set `allow: [the CIDR of your proxies]`, or require client certificates", l.Address)
-		}
 	}
 	billed := len(c.Prices) > 0 || slices.ContainsFunc(c.Plans, func(p Plan) bool { return len(p.Prices) > 0 })
 	var charged nameSet

@@ -7,13 +7,12 @@ import (
 )
 
 func TestEmptySectionThatStaysOff(t *testing.T) {
-	const file = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: a, pool: a}]\npools:\n- name: a\n  endpoints: [{address: 'a:1'}]\n"
+	const file = "listeners: [{name: web, address: ':8000'}]\npools: [{name: a, demo: {}}]\nroutes:\n- name: a\n  pool: a\n"
 	for section, want := range map[string]string{
-		"  tls: {}":               "plaintext",
-		"cluster: {}":             "doesn't turn this feature on",
-		"  tls: {enabled: false}": "",
-		"  tls:":                  "",
-		"cache: {}":               "",
+		"  compress: {}":               "doesn't turn this feature on",
+		"  compress:":                  "",
+		"  compress: {enabled: false}": "",
+		"cache: {}":                    "",
 	} {
 		c, err := Parse("a.yaml", []byte(file+section), noEnv)
 		if err != nil {

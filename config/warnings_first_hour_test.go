@@ -42,16 +42,13 @@ func TestAdviceEndsItsWarning(t *testing.T) {
 	for _, file := range []string{
 		route("cache: {ttl: 1m, @}"),
 		route("compress: {algorithms: [gzip], @}"),
-		openRoute + "cluster: {join: ['127.0.0.1:7947'], @}",
 		pool + "route_settings: {s: {cache: {ttl: 1m, @}}}\n" +
 			"routes: [{name: a, use: [s], pool: p, match: {path: /a}}, {name: b, use: [s], pool: p}]",
 	} {
 		f(file, "", "enabled: true", "enabled: false")
 	}
-	f(openRoute+"tls: {acme: {domains: [example.com], @}}", "", "enabled: false")
 	warnsNot(t, openRoute+"cache: {max_size: 8MiB}\ncluster: {name: shop}")
-	f(route("fallback: {on: [limited], respond: {body: later, @}}"), "", "status: 429", "status: 200")
-	f(route("fallback: {on: [timeout], respond: {@}}"), "", "status: 503")
+	warnsNot(t, route("fallback: {on: [limited], respond: {body: later}}"))
 
 	f(route("match: {@}"), "path: '~ ^/admin'", `path: "~^/admin"`)
 	f(route("rewrite: {regex: ^/a, to: '/b@'}"), "?c=1", "%3F")
@@ -86,10 +83,15 @@ func TestPatternsThatMatchNoPath(t *testing.T) {
 }
 
 func TestClosedPathsAndTheirNeighbors(t *testing.T) {
+	const skip = "requests can skip"
 	f := func(want string, routes ...string) {
 		t.Helper()
 		const pools = "pools: [{name: a, endpoints: [{address: '10.0.0.1:80'}]}, {name: b, endpoints: [{address: '10.0.0.2:80'}]}]\n"
-		got := mustParse(t, pools+"routes: [{"+strings.Join(routes, "}, {")+"}]").Warnings(time.Now())
+		text := pools + "routes: [{" + strings.Join(routes, "}, {") + "}]"
+		got := refusalOf(text)
+		if want != skip {
+			got = mustParse(t, text).Warnings(time.Now())
+		}
 		if len(got) != min(1, len(want)) || !strings.Contains(got.Error(), want) {
 			t.Errorf("%v\n got %v, want %q", routes, got, want)
 		}
@@ -101,9 +103,9 @@ func TestClosedPathsAndTheirNeighbors(t *testing.T) {
 		v1     = "name: v1, match: {path: /v1/*}, rewrite: {strip_prefix: /v1}, pool: "
 	)
 	f("", closed("/admin/*"), v1+"b", site)
-	f("requests can skip", closed("/admin/*"), v1+"a", site)
-	f("requests can skip", closed("/admin/*"), v1+"a")
-	f("requests can skip", "name: health, match: {path: /admin/health}, pool: b", closed("/admin/*"), v1+"a")
+	f(skip, closed("/admin/*"), v1+"a", site)
+	f(skip, closed("/admin/*"), v1+"a")
+	f(skip, "name: health, match: {path: /admin/health}, pool: b", closed("/admin/*"), v1+"a")
 
 	f("also closes /search, which the route site", closed("~^/search/"), site)
 	f("also closes /search, which the route search", closed("~^/search/.*"), search)

@@ -19,14 +19,9 @@ func (k *checker) noteOmissions() {
 	c.source.omissions = map[string]string{}
 	walkMappings(k.root, reflect.ValueOf(c).Elem(), "", func(n *yaml.Node, v reflect.Value, path string) {
 		if k.lacksEnabled(n, v, path) {
-			c.source.omissions[path] = effectWhileOff(n, v) + "; add `enabled: true`, or `enabled: false` if that is intended"
+			c.source.omissions[path] = effectWhileOff(n) + "; add `enabled: true`, or `enabled: false` if that is intended"
 		}
 	})
-	for i := range c.Routes {
-		if c.Routes[i].Fallback.Respond != nil {
-			k.noteOmission(fmt.Sprintf("routes[%d].fallback.respond", i), "status", c.Routes[i].Fallback.statusAdvice())
-		}
-	}
 	if !c.Cluster.Enabled {
 		return
 	}
@@ -55,15 +50,6 @@ func (k *checker) noteOmission(section, key, message string) {
 	}
 }
 
-func (f *Fallback) statusAdvice() string {
-	status := "503"
-	if slices.Equal(f.On, []string{"limited"}) {
-		status = "429"
-	}
-	return "refused requests get 200; add `status: " + status + "`, or `status: 200` if that is intended. " +
-		"To keep each refusal's own status, use `error_pages` instead"
-}
-
 // lacksEnabled reports whether a section has settings in the file or is {}, but is off by default.
 func (k *checker) lacksEnabled(n *yaml.Node, v reflect.Value, path string) bool {
 	l := layoutOf(v.Type())
@@ -83,12 +69,9 @@ func (k *checker) lacksEnabled(n *yaml.Node, v reflect.Value, path string) bool 
 	})
 }
 
-func effectWhileOff(n *yaml.Node, section reflect.Value) string {
-	switch {
-	case len(n.Content) > 0:
+func effectWhileOff(n *yaml.Node) string {
+	if len(n.Content) > 0 {
 		return "these settings have no effect"
-	case section.Type() == reflect.TypeOf(Pool{}.TLS):
-		return "requests to this pool are sent in plaintext"
 	}
 	return "an empty section doesn't turn this feature on"
 }

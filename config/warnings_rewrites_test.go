@@ -22,22 +22,22 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 			open("/files/*", `regex: '^/files/(\d+)$', to: '/Admin/$1.pdf', @`),
 			open("/old/*", "regex: '^/old/([^/]+)/([^/]+)$', to: '/$2/$1', @"),
 		} {
-			warnsUntil(t, pools+guard+route, "through the route open", "judge: new_path", "judge: client_path")
+			refusesUntil(t, pools+guard+route, "through the route open", "judge: new_path", "judge: client_path")
 		}
 		onlyOntoIt := pools + guard + open("/v1/*", "strip_prefix: /v1, prefix: /admin, @")
-		warnsUntil(t, onlyOntoIt, "GET /v1/example", "judge: client_path")
+		refusesUntil(t, onlyOntoIt, "GET /v1/example", "judge: client_path")
 	}
 	stripping := open("/v1/*", "strip_prefix: /v1")
 	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)
 	login := "  - {name: login, match: {path: /login}, pool: app}\n" + stripping
 	shield := strings.Replace(hidden, "/admin", "/v1/admin", 1)
-	warnsUntil(t, pools+admin+shield+open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'"), "through the route open")
-	warnsUntil(t, pools+admin+shield+open("/*", "strip_prefix: /v1"), "GET /v1admin/example")
-	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "skip the allow list")
-	warnsUntil(t, pools+admin+onlyGets+stripping, "skip the allow list")
+	refusesUntil(t, pools+admin+shield+open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'"), "through the route open")
+	refusesUntil(t, pools+admin+shield+open("/*", "strip_prefix: /v1"), "GET /v1admin/example")
+	refusesUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "skip the allow list")
+	refusesUntil(t, pools+admin+onlyGets+stripping, "skip the allow list")
 	warnsUntil(t, pools+login+"policies: [{name: logins, routes: [login], limit: 1}]", "skip the policy logins")
 	warnsNot(t, pools+login+"policies: [{name: each, dimensions: [path], limit: 1}]")
-	warnsUntil(t, strings.Replace(pools, ":2", ":1", 1)+admin+strings.Replace(stripping, "pool: app", "pool: other", 1), "skip the allow list")
+	refusesUntil(t, strings.Replace(pools, ":2", ":1", 1)+admin+strings.Replace(stripping, "pool: app", "pool: other", 1), "skip the allow list")
 	warnsUntil(t, pools+login+"prices: [{name: logins, routes: [login], currency: EUR, price: 1}]", "skip the price")
 	warnsUntil(t, pools+strings.Replace(login, "pool: app", "pool: app, request: {json: {remove: [admin]}}", 1), "skip the JSON changes")
 	judged := pools + open("/v1/*", "strip_prefix: /v1, judge: new_path")

@@ -9,12 +9,12 @@ import (
 	"weir/config/internal/yamltree"
 )
 
-// warnOfExposures finds the requests that skip a guard, where that doesn't look intended.
-func (c *Config) warnOfExposures(warn warnFunc) {
+// warnOfSkippedLimits finds the requests that skip a limit, where that doesn't look intended.
+func (c *Config) warnOfSkippedLimits(warn warnFunc) {
 	if c.HasGeneratedRoutes {
 		return
 	}
-	c.source.exposuresOnce.Do(func() { c.source.exposures = exposure.Audit(c.forExposures()) })
+	c.source.exposuresOnce.Do(func() { c.source.exposures = exposure.SkippedLimits(c.forExposures()) })
 	for _, e := range c.source.exposures {
 		warn(fmt.Sprintf("routes[%d]", e.Route), "%s", e.Message)
 	}
@@ -58,13 +58,11 @@ func (c *Config) warnOfClosedParents(warn warnFunc) {
 	}
 }
 
-// whyHidden says how the route by hides the route i, and what to do. It returns "" if that does no harm.
+// whyHidden is howHidden, but returns "" if hiding the route does no harm.
 func (c *Config) whyHidden(i, by int) string {
 	routes := c.routeSet()
 	r, first := &routes.Routes[i], &routes.Routes[by]
-	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0
-	isSame := isUnconditional && routes.Table().Covers(i, by)
-	isBackup := r.OnlyRefuses() && r.Match.Path != "" && !r.Match.ExactSpelling && isSame
+	isBackup := r.OnlyRefuses() && r.Match.Path != "" && !r.Match.ExactSpelling && c.matchesLike(i, by)
 	switch {
 	case c.Routes[i].EncodedSlash && !c.Routes[by].EncodedSlash: // The first route refuses some of its requests, and doesn't take them.
 		return ""
@@ -72,7 +70,21 @@ func (c *Config) whyHidden(i, by int) string {
 		return ""
 	case routes.IsMaintenancePage(first):
 		return ""
-	case isSame:
+	}
+	return c.howHidden(i, by)
+}
+
+// matchesLike reports whether the route i matches all requests of the route that hides it.
+func (c *Config) matchesLike(i, by int) bool {
+	m := &c.Routes[i].Match
+	return m.When == "" && len(m.Listeners) == 0 && c.routeSet().Table().Covers(i, by)
+}
+
+// howHidden says how the route by hides the route i, and what to do.
+func (c *Config) howHidden(i, by int) string {
+	r, first := &c.Routes[i], &c.Routes[by]
+	switch {
+	case c.matchesLike(i, by):
 		return "matches the same requests first; remove one, or add a condition to " + first.Name
 	case c.routeFile(i) != c.routeFile(by):
 		return fmt.Sprintf("matches all of its requests first; narrow %s, or move it to a file that is included later", first.Name)

@@ -4,45 +4,22 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // This file finds settings that protect less than they seem to.
 
-// negatedField finds a header or query parameter that must differ from a value. The condition fails if the field is absent.
-var negatedField = regexp.MustCompile(`request\.(headers|query)\[["'][^\]]*\]\s*!=|!\(?request\.(headers|query)\[["']`)
-
-// warnOfNegatedFields finds the protected routes that a request skips by leaving a field out, because a failed condition is false.
-func (c *Config) warnOfNegatedFields(warn warnFunc) {
-	for i := range c.Routes {
-		r := &c.Routes[i]
-		testsPresence := strings.Contains(r.Match.When, " in request.")
-		if r.Match.When != "" && r.IsGuarded() && !testsPresence && negatedField.MatchString(r.Match.When) {
-			warn(fmt.Sprintf("routes[%d].match.when", i), "a request without this header or parameter skips the route %s, because the "+
-				`condition then fails: read it as in request.headers[?"name"].orValue("")`, r.Name)
-		}
-	}
-}
-
-// warnOfDirectoryPaths finds the protected routes for a path such as /staff/, below which a later route lets everybody in.
-// In nginx, such a path is a prefix.
+// warnOfDirectoryPaths finds the routes for a path such as /export/ that a plan excludes, while it includes the paths below.
 func (c *Config) warnOfDirectoryPaths(warn warnFunc) {
 	routes := c.routeSet()
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		path := r.Match.Path
-		isDirectory := len(path) > 1 && path[0] == '/' && strings.HasSuffix(path, "/") && !r.Match.ExactSpelling
-		if !isDirectory || !r.IsGuarded() || routes.Table() == nil {
-			continue
-		}
-		j := routes.Table().Match(routes.Routes[i].Match.Sample(path + "*"))
-		if j <= i || c.Routes[j].OnlyRefuses() {
-			continue
-		}
 		plan := c.planWithout(r)
-		if routes.Routes[j].LackedGuard(&routes.Routes[i]) != "" || plan != "" && plan != c.planWithout(&c.Routes[j]) {
-			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s protects only %s, and the paths below it go to the route %s: "+
-				"write %[2]s* to protect those too, or remove the trailing slash to leave them open", r.Name, path, c.Routes[j].Name)
+		if !r.Match.namesDirectory() || plan == "" || routes.Table() == nil {
+			continue
+		}
+		j := routes.Table().Match(routes.Routes[i].Match.Sample(r.Match.Path + "*"))
+		if j > i && !c.Routes[j].OnlyRefuses() && plan != c.planWithout(&c.Routes[j]) {
+			warn(fmt.Sprintf("routes[%d].match.path", i), "%s", directoryAdvice(r, c.Routes[j].Name))
 		}
 	}
 }
@@ -52,7 +29,7 @@ func (c *Config) warnOfTrustingEveryone(warn warnFunc) {
 	for i, p := range c.Trusted() {
 		if p.Bits() == 0 {
 			warn(fmt.Sprintf("trusted_proxies[%d]", i), "%s trusts every client to state its own address, which defeats "+
-				"address lists, blocks and limits by address: list only your proxies' addresses", p)
+				"blocks and limits by address: list only your proxies' addresses", p)
 		}
 	}
 }

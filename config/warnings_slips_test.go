@@ -1,16 +1,23 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestWarningOfAnotherRoutersSyntax(t *testing.T) {
 	file := func(match string) string {
 		return "routes: [{name: staff, match: {" + match + "}, respond: {}, allow: [10.0.0.1]}, {name: rest, respond: {}}]\n"
 	}
+	closed := strings.NewReplacer("rest, respond: {}", "rest, respond: {status: 404}").Replace
 	for _, method := range []string{"*", "ANY", "all", "GET|POST"} {
-		warnsUntil(t, file("path: /a, methods: ['"+method+"']"), "literally named "+method)
+		text := file("path: /a, methods: ['" + method + "']")
+		refusesUntil(t, text, "literally named "+method+", so other methods go to the route rest")
+		warnsUntil(t, closed(text), "literally named "+method)
 	}
 	for _, path := range []string{"/[id]", "/users/[id]/keys", "/x(.:format)", "/x$", "~^admin"} {
-		warnsUntil(t, file("path: '"+path+"'"), "probably protects nothing")
+		refusesUntil(t, file("path: '"+path+"'"), "the requests for the route staff go to the route rest")
+		warnsUntil(t, closed(file("path: '"+path+"'")), "probably protects nothing")
 	}
 	for _, path := range []string{"/$batch", "/Users(1)", "~^/x$", "~^/[a-z]+$", "~^x?/a", "~^ab|/c"} {
 		warnsNot(t, file("path: '"+path+"'"))

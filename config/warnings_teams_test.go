@@ -61,7 +61,15 @@ func TestWarningsBetweenTeams(t *testing.T) {
 		{inside + ", match: {path: '/o/*'}", keyed + ", match: {path: '/o/*', listeners: [public]}", ""},
 	} {
 		for _, address := range []string{":8000", "192.0.2.1:8000"} {
-			teams(strings.Replace(teamsMain, ":8000", address, 1), c.a, c.b).expectWarning(t, c.want)
+			files := teams(strings.Replace(teamsMain, ":8000", address, 1), c.a, c.b)
+			if c.want == "" {
+				files.expectWarning(t, "")
+				continue
+			}
+			t.Chdir(t.TempDir())
+			if got := files.refusal(t); len(got) != 1 || !strings.Contains(got.Error(), c.want) {
+				t.Errorf("%s and %s: got %v, want %q", c.a, c.b, got, c.want)
+			}
 		}
 	}
 	teams(teamsMain+"routes: [{name: api, "+api+"}]", keyed+ops).expectWarning(t, "")
@@ -154,7 +162,8 @@ func TestProtectedFilesAreRelativeToTheMainFile(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	main := teamsMain + "routes: [{name: own, use: [keyed], match: {path: /own}, pool: app}]"
-	teams(main, "use: [keyed], pool: app", "pool: app", "use: [inside], pool: app").mustLoad(t)
+	teams(main, "use: [keyed], match: {path: /a}, pool: app",
+		"match: {path: /b}, pool: app", "use: [inside], pool: app").mustLoad(t)
 	for _, name := range []string{"main.yaml", "./main.yaml", dir + "/main.yaml"} {
 		c, err := Source{Name: name}.Load()
 		if err != nil {

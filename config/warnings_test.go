@@ -60,7 +60,6 @@ func TestWarningsOfBilling(t *testing.T) {
 	const base = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, respond: {body: ok}}]\ndimensions: [{name: caller, from: 'header:x-api-key'}]\n"
 	for text, want := range map[string]string{
 		`usage: {by: [caller], hash: [caller]}`:                      "",
-		`usage: {by: [caller]}`:                                      "caller looks like a credential",
 		`prices: [{name: p, policy: plna, currency: EUR, price: 1}]`: `no policy "plna"`,
 	} {
 		if got := warned(t, base+text, time.Now()); !strings.Contains(got, want) || want == "" && got != "" {

@@ -21,7 +21,7 @@ node:                           # this gateway's identity and local resources
   zone: ""                      # this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly
   data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
   copy_counts: true             # with PostgreSQL, keeps a copy of the counts there, so that they survive the loss of every disk
-  #refuse_vanished_files: false # if true, an automatic reload fails when a deleted or truncated included file would expose a protected route
+  #refuse_vanished_files: false # if true, SIGHUP keeps a deleted or empty included file that protects a route, as an automatic reload does
   #json_memory: 256MiB          # memory for all JSON bodies that are read or changed
   #buffer_disk: 1GiB            # disk space for all request bodies that buffer_requests holds
   #buffer_dir: /var/tmp         # directory for those bodies; default: the first writable one of systemd's state directory, TMPDIR, data_dir and the working directory
@@ -32,7 +32,7 @@ admin:                          # admin API, /metrics, /livez and /readyz; never
   #probe_address: ":8081"       # serves only /livez, /readyz and /metrics, without a token or TLS
   #recording: 16MiB             # memory for recording the last hour of traffic, so that you can test other limits; or off
   connections: 16384            # maximum open connections; beyond that, the longest-idle one is closed
-  #tokens:                      # bearer tokens for the admin API; optional on a loopback address
+  #tokens:                      # bearer tokens for the admin API; without them, only root, weir's user and its group can make changes
   #  - name: ops                # unique name, shown in the audit log
   #    token: file:/run/secrets/ops # at least 16 characters; load it from a file or ${VAR} instead of writing it here
   #    role: viewer             # metrics can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also call POST /api/v1/check; admin can make changes
@@ -147,7 +147,8 @@ jwt:                            # JWT verification for jwt: dimensions; requires
   refresh: 5m                   # how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often
   secret: ""                    # shared secret for HS256 to HS512, at least 32 characters; use file:/run/secrets/jwt or ${VAR} instead of writing it here
   #issuer: https://login.example.com # required value of the iss claim; default: any
-  #audience: https://api.example.com # required value of the aud claim; default: any
+  #audience: https://api.example.com # required value of the aud claim
+  #any_audience: false          # if true, public keys need no audience, and tokens for other APIs are accepted too
   #headers: [{name: X-Api-Key, value: "${JWKS_KEY}"}] # headers sent to jwks_url
   token_file: ""                # file containing a bearer token for jwks_url; it is read for each request
   ca: ""                        # CA certificates (PEM file) used to verify jwks_url; default: the system roots
@@ -163,6 +164,7 @@ jwt:                            # JWT verification for jwt: dimensions; requires
 #    - name: login
 #      issuer: https://login.example.com # required value of the iss claim; keys are fetched with OpenID discovery
 #      audience: https://api.example.com # required value of the aud claim
+#      any_audience: false      # if true, the issuer needs no audience, and its tokens for other APIs are accepted too
 #      tenants: []              # accepted tenant IDs, for an issuer that contains {tenantid}
 #      customer: sub            # the claim that identifies the customer
 #      prefix: login/           # prefix added to the customer claim, so that one issuer can't impersonate another issuer's customers
@@ -419,12 +421,12 @@ routes:                         # the first match wins; weir explain shows which
       stale_if_error: 0s        # how long a stale response is served when the upstream fails or is overloaded. The response can set or forbid this
       stale_under_load: 1m      # how long a stale response is served without a refresh while a degrade level has serve_stale. The response can forbid this, or extend it with stale-if-error
       heuristic: 0%             # if ttl is not set, a response with no explicit lifetime stays fresh for this percentage of the time since Last-Modified, up to a day. 10% is typical; 0% disables it
-      key: []                   # dimensions added to the cache key besides the URL and Vary, such as [tenant]
+      key: []                   # further dimensions for the cache key, such as [tenant]
       tags: header:surrogate-key # response header that lists purge tags, separated by spaces or commas; empty disables it
       ignore_client: true       # ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age
-      ignore_cookies: false     # if true, weir also caches responses that have Set-Cookie, and responses with no explicit lifetime when the request has Cookie. Use it only if cookies don't affect the response
+      ignore_cookies: false     # if true, cookies don't keep a response from being shared, and Set-Cookie is never stored
       coalesce: true            # concurrent requests for the same response share one upstream request
-      shared: false             # if true, clients on a route with auth share cached responses
+      shared: false             # if true, clients share cached responses despite their API keys
     compress:                   # compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)
       enabled: false
       algorithms: [zstd, br, gzip] # zstd | br | gzip; the order breaks ties in the client's preference. Put br first for the smallest bodies
@@ -471,6 +473,7 @@ routes:                         # the first match wins; weir explain shows which
     #  anonymous_plan: gold     # plan for anonymous clients; default: none
     #  scopes: [orders:read]    # required scopes; an API key or JWT that is missing any of them gets 403
     #  without_scopes: deny     # allow | deny: how to treat passwords, certificates and forward auth, which carry no scopes
+    #  without_claims: allow    # lets the other credentials pass although the route's claims have values
     #  unknown_customer: allow  # allow | deny: how to treat a credential that identifies a customer that does not exist
     #  default_plan: gold       # plan for unknown customers and for customers without a plan
     #  keep_credentials: false  # if true, the API key or password is forwarded to the endpoint

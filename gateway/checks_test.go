@@ -152,9 +152,9 @@ func TestRespelledRequests(t *testing.T) {
 routes:
   - {name: docs-root, match: {path: /docs}, redirect: {to: /docs/}}
   - {name: docs, match: {path: "/docs/*"}, respond: {}}
-  - {name: v1, match: {path: "/v1/*"}, pool: api, auth: {require: [key]}, rewrite: {strip_prefix: /v1}}
+  - {name: v1, match: {path: "/v1/*"}, pool: api, auth: {require: [key]}, rewrite: {strip_prefix: /v1, judge: client_path}}
   - {name: inner, match: {path: "/app/*", when: 'request.path != "/app/login/"'}, pool: api, allow: [192.0.2.1]}
-  - {name: site, pool: api}
+  - {name: site, pool: api, rewrite: {judge: client_path}}
 policies: [{name: each, dimensions: [route], limit: 100}]
 `)
 	for _, endpoint := range []string{"/docs/", "/V1/users", "/app/login/"} {
@@ -194,10 +194,10 @@ policies: [{name: each, routes: [files, old], dimensions: [path], algorithm: quo
 }
 
 func TestOmittedMethodOrHostRefusesOnlyWhereItMatters(t *testing.T) {
-	const routes = `pools: [{name: api, endpoints: [{address: "127.0.0.1:3"}]}]
+	const routes = `pools: [{name: api, endpoints: [{address: "127.0.0.1:3"}]}, {name: tools, endpoints: [{address: "127.0.0.1:4"}]}]
 routes:
   - {name: admin, match: {hosts: [admin.test]}, pool: api, allow: [10.0.0.1]}
-  - {name: tools, match: {hosts: [tools.test], listeners: [web]}, pool: api}
+  - {name: tools, match: {hosts: [tools.test], listeners: [web]}, pool: tools}
   - {name: ops, match: {path: /ops/restart, methods: [POST], listeners: [web]}, pool: api}
   - {name: status, match: {path: "/ops/*"}, pool: api}
   - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -181,7 +182,7 @@ func drawDoorEdit(t *rapid.T, g *Gateway, listeners string) doorEdit {
 	compile := func(routes []namedRoute) *Snapshot {
 		text := doorYAML(listeners, routes)
 		t.Log(text)
-		c, err := config.Parse("test.yaml", []byte(text), func(string) (string, bool) { return "", false })
+		c, err := config.Source{Name: "test.yaml", Text: []byte(text), HasRun: true}.Load() // Most of these files have holes.
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,18 +229,20 @@ func TestReloadReportsEveryExposure(t *testing.T) {
 	})
 }
 
-// Each warning about an exposure names a request that the gateway really forwards.
-func TestWarningsShowRealRequests(t *testing.T) {
+// Each error about an exposure names a request that the gateway would really forward.
+func TestErrorsShowRealRequests(t *testing.T) {
 	t.Parallel()
 	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(g.Close)
 	checked := 0
 	rapid.Check(t, func(t *rapid.T) {
-		s := drawDoorEdit(t, g, proxyListeners).before
-		checked += checkExamples(t, s, s.Conf.AccessWarnings())
+		e := drawDoorEdit(t, g, proxyListeners)
+		_, err := config.Source{Name: "test.yaml", Text: []byte(doorYAML(proxyListeners, e.routes))}.Load()
+		faults, _ := errors.AsType[config.Faults](err)
+		checked += checkExamples(t, e.before, faults)
 	})
 	if checked == 0 {
-		t.Error("no warning had an example")
+		t.Error("no error had an example")
 	}
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -383,7 +384,9 @@ func (x *exchange) answerByFallback(v verdict.Verdict) verdict.Verdict {
 	x.relay.Cause = v.Cause
 	x.detail = v.Detail
 	x.relay.Route = x.Route.Transform // A split entry's headers are meant for its own responses.
-	return x.respond(x.Route.Conf.Fallback.Respond, v.RetryAfter())
+	fixed := *x.Route.Conf.Fallback.Respond
+	fixed.Status = cmp.Or(fixed.Status, v.HTTPStatus())
+	return x.respond(&fixed, v.RetryAfter())
 }
 
 // fallBackIfLimited sends the route's fixed fallback if that replaces a limit's refusal. Otherwise it returns v.

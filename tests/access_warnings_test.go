@@ -37,8 +37,8 @@ routes:
 	}
 	ours, theirs := bearer(tokenSecret, "ours"), bearer(otherSecret, "theirs")
 
-	w := start("", "", "", "")
-	w.ctl(t, "status --fail-on notice", 1, "without_scopes: deny", "can grant the claims required by the route staff", `prefix: "partner/"`, "choose which account is billed")
+	w := start(", shares_customers: true", "", ", without_scopes: allow", "")
+	w.ctl(t, "status --fail-on notice", 1, "can grant the claims required by the route staff", "choose which account is billed")
 	w.send(t, "GET", "/orders").has("status 200")
 	w.send(t, "GET", "/staff", theirs).has("status 200")
 	w.send(t, "GET", "/api", theirs).has("Weir-Customer: acme")
@@ -54,7 +54,7 @@ routes:
 	w.send(t, "GET", "/", "X-Tenant: acme").has("X-Payer: nobody")
 }
 
-func TestStatusShowsSkippedPoliciesAndCustomersWithoutPlan(t *testing.T) {
+func TestStatusShowsSkippedPolicies(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, `
 node: {name: test, data_dir: "@data"}
@@ -78,11 +78,7 @@ plans: [{name: free, routes: [api]}]
 	send(1, "X-Tenant-Id: acme")
 	w.ctl(t, "status --fail-on notice", 1, "policy per-tenant is skipped for most requests, because they have no tenant")
 	send(1, "X-Tenant: acme")
-
-	w.ctl(t, "customers create acme --plan free", 0)
 	w.ctl(t, "status --fail-on notice", 0, "All is well")
-	w.ctl(t, "customers create ann", 0)
-	w.ctl(t, "status --fail-on notice", 1, "ustomers without a plan may use routes that plans exclude (export)")
 }
 
 func TestDrainOfARenamedPoolIsReported(t *testing.T) {

@@ -283,7 +283,7 @@ func TestAuthIssuers(t *testing.T) {
 jwt: {secret: "`+tokenSecret+`", issuer: legacy}
 auth:
   issuers:
-    - {name: corp, issuer: corp, audience: api, jwks_url: "http://@corp/", customer: org.id}
+    - {name: corp, issuer: corp, audience: api, jwks_url: "http://@corp/", customer: org.id, shares_customers: true}
     - {name: partner, issuer: partner, audience: api, jwks_url: "http://@partner/", prefix: "partner-"}
 dimensions: [{name: subject, from: "jwt:sub"}]
 routes:

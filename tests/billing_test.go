@@ -16,7 +16,7 @@ node: {name: "@node"}
 admin: {address: "@admin"}
 listeners: [{name: web, address: "@web"}]
 cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
-dimensions: [{name: tenant, from: "header:x-tenant"}]
+dimensions: [{name: tenant, from: "header:x-tenant", trusted: false}]
 routes:
   - {name: mine, match: {path: /usage}, usage: true}
   - {name: api, respond: {body: ok}}

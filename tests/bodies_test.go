@@ -209,7 +209,7 @@ func TestBodyOwnUsage(t *testing.T) {
 	t.Parallel()
 	g := startBodyGateway(t, strings.Replace(base, `data_dir: ""`, "data_dir: data", 1)+`
 listeners: [{name: web, address: "@web"}]
-dimensions: [{name: model, from: "json:model", values: [one, two, theirs], default: other}, {name: tenant, from: "header:x-tenant"}]
+dimensions: [{name: model, from: "json:model", values: [one, two, theirs], default: other}, {name: tenant, from: "header:x-tenant", trusted: false}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 usage: {by: [tenant, model]}
 routes: [{name: usage, match: {path: /usage}, usage: true}, {name: all, pool: up}]

@@ -229,7 +229,7 @@ func testRecipeWithLargeFields(t *testing.T, program proxyProgram) {
 		}
 	})
 	config := strings.Replace(decidingConfig, "listeners: [",
-		`listeners: [{name: small, address: "@small", decide: @proxy, limits: {header_bytes: 16KiB}}, `, 1)
+		`listeners: [{name: small, address: "@small", decide: @proxy, refuse_preflights: false, limits: {header_bytes: 16KiB}}, `, 1)
 	w := startWeir(t, config, map[string]string{"proxy": program.proxy, "service": service.addr})
 	small := startRecipe(t, program, w.addr("small"), endpoint.addr, nil)
 	usual := startRecipe(t, program, w.addr("web"), endpoint.addr, nil)
@@ -255,7 +255,7 @@ func testRecipeWithLargeFields(t *testing.T, program proxyProgram) {
 func TestIngressNginxWithoutSnippets(t *testing.T) {
 	t.Parallel()
 	endpoint := serve(t, func(http.ResponseWriter, *http.Request) {})
-	config := strings.Replace(decidingConfig, "listeners: [", `listeners: [{name: plain, address: "@plain", decide: nginx}, `, 1)
+	config := strings.Replace(decidingConfig, "listeners: [", `listeners: [{name: plain, address: "@plain", decide: nginx, refuse_preflights: false}, `, 1)
 	w := startWeir(t, config, map[string]string{"proxy": "ingress-nginx"})
 	address := startRecipe(t, proxyProgram{proxy: "ingress-nginx", noSnippets: true}, w.addr("web"), endpoint.addr, nil)
 	for _, c := range []struct {

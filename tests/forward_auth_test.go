@@ -18,7 +18,7 @@ const decidedKey = "a-key-of-acme-for-other-proxies"
 
 // decidingConfig has no pool. Only 127.0.0.1 is a trusted proxy.
 var decidingConfig = base + `
-listeners: [{name: web, address: "@web", decide: @proxy}]
+listeners: [{name: web, address: "@web", decide: @proxy, refuse_preflights: false}]
 trusted_proxies: [127.0.0.1/32]
 dimensions: [{name: user, from: "header:x-user"}]
 routes:
@@ -31,7 +31,7 @@ routes:
   - {name: browser, match: {path: /browser}, auth: {require: [key]}, cors: {origins: ["https://app.test"]}}
   - name: staff
     match: {path: /staff}
-    auth: {require: [forward], forward: {url: "http://@service/", response_headers: [X-Groups]}}
+    auth: {require: [forward], forward: {url: "http://@service/", response_headers: [X-Groups]}, default_plan: staff}
   - {name: open, match: {path: "/open/*"}}
 policies:
   - {name: logins, routes: [login], dimensions: [ip], limit: 2, window: 1h}
@@ -39,7 +39,7 @@ policies:
   - {name: browsers, routes: [browser], dimensions: [customer], limit: 2, window: 1h}
   - {name: users, routes: [open], dimensions: [user], limit: 1000}
 switches: [{name: beta}]
-plans: [{name: pro, routes: [paid, browser], limits: {monthly: {limit: 2}}}]
+plans: [{name: pro, routes: [paid, browser], limits: {monthly: {limit: 2}}}, {name: staff}]
 customers: [{name: acme, plan: pro, keys: [{sha256: "` + sha256Of(decidedKey) + `", scopes: [read]}]}]
 `
 

@@ -115,7 +115,7 @@ const tokenSecret = "an-hs256-secret-of-more-than-32-bytes"
 // tokenConfig has a route that depends on a token, one that takes another dimension if there is none, and one that does not care.
 func tokenConfig(keys string) string {
 	return answers("mine", "default", "free") + `
-jwt: {secret: "` + tokenSecret + `", issuer: weir-test, ` + keys + `}
+jwt: {secret: "` + tokenSecret + `", issuer: weir-test, any_audience: true, ` + keys + `}
 dimensions:
   - {name: account, from: "jwt:account.id"}
   - {name: plan, from: "jwt:plan", default: none}

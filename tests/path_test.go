@@ -19,9 +19,9 @@ func TestPathAsSent(t *testing.T) {
 listeners: [{name: web, address: "@web"}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 routes:
-  - {name: strip, match: {path: /api/v1/*}, pool: up, rewrite: {strip_prefix: /api/v1}}
+  - {name: strip, match: {path: /api/v1/*}, pool: up, rewrite: {strip_prefix: /api/v1, judge: client_path}}
   - {name: regex, match: {path: /old/*}, pool: up, rewrite: {regex: "^/old/(.*)", to: "/new/$1"}}
-  - {name: loose, match: {path: "~^/files"}, pool: up, rewrite: {strip_prefix: /files}}
+  - {name: loose, match: {path: "~^/files"}, pool: up, rewrite: {strip_prefix: /files, judge: client_path}}
   - {name: cached, match: {path: /cached/*}, pool: up, cache: {enabled: true}}
   - {name: moved, match: {path: /moved/*}, redirect: {to: "${uri}"}}
   - {name: once, match: {path: /once/*}, pool: up, encoded_slash: true}

@@ -16,7 +16,7 @@ node: {name: gw, data_dir: data}
 admin: {address: "@admin"}
 listeners: [{name: web, address: "@web"}]
 routes: [{name: all, respond: {body: ok}}]
-dimensions: [{name: tenant, from: "header:x-tenant"}, {name: api_key, from: "header:x-api-key"}]
+dimensions: [{name: tenant, from: "header:x-tenant"}, {name: api_key, from: "header:x-api-key", secret: false}]
 usage: {by: [@by]}
 `
 	hash := regexp.MustCompile("#[0-9a-f]{12}")

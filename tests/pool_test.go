@@ -357,8 +357,8 @@ policies: [{name: one, limit: 1, window: 1h, routes: [limited]}]
 		f("/fixed", 203, "instead")
 	}
 	f("/pool", 200, "other pool")
-	f("/timeout", 200, "late")
+	f("/timeout", 504, "late")
 	f("/other-reason", 504, "")
 	f("/limited", 200, "other pool")
-	f("/limited", 200, "enough")
+	f("/limited", 429, "enough")
 }

@@ -24,7 +24,7 @@ func TestProviderRecipes(t *testing.T) {
 		fmt.Fprintf(w, `{"issuer": "http://%s%s", "jwks_uri": "http://%[1]s/keys"}`, r.Host, path)
 	}).addr + "/"
 	section := regexp.MustCompile(`(?s)## Identity providers.*?\n## `).FindString(readPage(t, "../docs/authentication.md"))
-	recipes := strings.ReplaceAll(codeBlocks(section, "yaml"), "issuer: https://", "issuer: "+base)
+	recipes := strings.ReplaceAll(codeBlocks(section, "yaml"), "issuer: https://", "shares_customers: true\n      issuer: "+base)
 	w := startWeir(t, authBase+strings.Replace(recipes, "pool: api", "pool: up", 1)+`
   - {name: api, pool: up, auth: {require: [jwt]}}
 `, map[string]string{"up": serve(t, showRequest).addr})

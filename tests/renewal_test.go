@@ -184,6 +184,7 @@ func TestKeySetAndLoadOverMutualTLS(t *testing.T) {
 	cert, key := ca.issue("weir", "weir")
 	w := startWeir(t, renewalConfig+respondOK+`
 jwt:
+  any_audience: true
   jwks_url: "https://@issuer/keys"
   ca: "@ca"
   cert: "@cert"
@@ -341,7 +342,7 @@ func TestBrokenFilesHoldUpNoSecret(t *testing.T) {
 alerts: {after: 0s}
 listeners: [{name: web, address: "@web"}, {name: secure, address: "@secure", tls: true}]
 tls: {certificates: [{cert: "@volume/cert.pem", key: "@volume/key.pem"}]}
-jwt: {secret: "file:@volume/jwt", jwks_file: "@volume/keys.json"}
+jwt: {secret: "file:@volume/jwt", jwks_file: "@volume/keys.json", any_audience: true}
 events: {webhooks: [{name: ops, url: "https://@app", `+files+`}]}
 pools: [{name: app, tls: {enabled: true, `+files+`}, endpoints: [{address: "@app"}]}]
 routes: [{name: fixed, match: {path: /fixed}, respond: {file: "@volume/body"}}, {name: all, pool: app}]

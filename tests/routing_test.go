@@ -30,7 +30,7 @@ routes:
   - {name: reads, match: {path: "/reads/*", methods: [GET], listeners: [inner]}, pool: app, rewrite: {strip_prefix: /reads}}
   - {name: v1, match: {path: "/v1/*"}, pool: twin, rewrite: {strip_prefix: /v1}}
   - {name: inside, match: {listeners: [inner]}, pool: app}
-  - {name: site, pool: app, encoded_slash: true}
+  - {name: site, pool: app, encoded_slash: true, rewrite: {judge: client_path}}
 `, app.addr), nil)
 	allows := func(at, path string) bool {
 		_, body := fetch(t, "POST", "http://"+w.addr(at)+"/api/v1/check", fmt.Sprintf(`{"key":"k","metadata":{"endpoint":%q}}`, path),

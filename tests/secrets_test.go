@@ -34,7 +34,7 @@ alerts:
     - {name: chat, type: slack, url: "http://@sink/PLANT-slack-1"}
     - {name: gone, type: slack, url: "http://@nobody/PLANT-slack-2"}
     - {name: script, type: command, command: [sh, -c, "exit 1", PLANT-argument-1]}
-jwt: {jwks_url: "http://@nobody/keys?key=PLANT-jwks-1", secret: PLANT-jwt-0123456789-0123456789-0123456789}
+jwt: {any_audience: true, jwks_url: "http://@nobody/keys?key=PLANT-jwks-1", secret: PLANT-jwt-0123456789-0123456789-0123456789}
 dimensions:
   - {name: tenant, from: "header:x-tenant"}
   - {name: api_key, from: "header:x-api-key"}

@@ -14,6 +14,8 @@ listeners: [{name: web, address: "@web"}]
 pools: [{name: app, endpoints: [{address: "@app"}]}, {name: other, endpoints: [{address: "@app"}]}]
 customers: [{name: acme, keys: [{sha256: "` + sha256Of(decidedKey) + `"}]}]
 routes:
+  - {name: admin-styles, match: {path: '~^/admin/.*\.css$'}, pool: app}
+  - {name: v1-styles, match: {path: '~^/v1/.*\.css$'}, pool: app}
   - {name: assets, match: {path: '~\.css$'}, pool: app}
   - {name: admin, match: {path: "/admin/*"}, pool: app, auth: {require: [key]}}
   - {name: export, match: {path: /export}, pool: app, auth: {require: [key]}}
@@ -21,11 +23,11 @@ routes:
   - {name: internal, match: {path: "/internal/*"}, respond: {status: 404}}
   - {name: reports, match: {path: '~^/reports/[0-9]+$'}, pool: app, auth: {require: [key]}}
   - {name: login, match: {path: /login}, pool: app}
-  - {name: v1, match: {path: "/v1/*"}, pool: app, auth: {require: [key]}, rewrite: {strip_prefix: /v1}, encoded_slash: true}
+  - {name: v1, match: {path: "/v1/*"}, pool: app, auth: {require: [key]}, rewrite: {strip_prefix: /v1, judge: client_path}, encoded_slash: true}
   - {name: feeds, match: {path: '~^/(atom|Rss)$'}, pool: app, auth: {require: [key]}, rewrite: {regex: '^/(atom|Rss)$', to: '/feeds/$1'}}
   - {name: wiki, match: {path: "/wiki/staff", exact_spelling: true}, pool: app, auth: {require: [key]}}
-  - {name: elsewhere, match: {path: /elsewhere}, pool: other, auth: {require: [key]}}
-  - {name: site, pool: app}
+  - {name: elsewhere, match: {path: /elsewhere, exact_spelling: true}, pool: other, auth: {require: [key]}}
+  - {name: site, pool: app, rewrite: {judge: client_path}}
 policies: [{name: logins, routes: [login], dimensions: [path], limit: 2, window: 1h}]
 `
 

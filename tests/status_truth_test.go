@@ -100,7 +100,7 @@ func TestBrokenKeyFileIsAProblem(t *testing.T) {
 	noError(t, os.WriteFile(file, []byte(keys), 0o600))
 	w := startWeir(t, alertsConfig+fmt.Sprintf(`
 listeners: [{name: web, address: "@web"}]
-jwt: {jwks_file: %q}
+jwt: {jwks_file: %q, audience: api}
 dimensions: [{name: user, from: "jwt:sub"}]
 policies: [{name: each, dimensions: [user], limit: 5}]
 routes: [{name: all, respond: {body: ok}}]

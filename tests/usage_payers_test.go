@@ -21,7 +21,7 @@ admin: {address: "@admin"}
 telemetry: {access_log: {output: "off"}}
 listeners: [{name: web, address: "@web"}]
 cluster: {enabled: true, bind: "@cluster", join: [@seeds]}
-dimensions: [{name: tenant, from: "header:x-tenant"}]
+dimensions: [{name: tenant, from: "header:x-tenant", trusted: false}]
 routes:
   - {name: mine, match: {path: /usage}, usage: true}
   - {name: api, respond: {body: ok}}

@@ -120,7 +120,7 @@ type entrances struct {
 
 func openEntrances(t *rapid.T, w world, upstream string) *entrances {
 	e := &entrances{t: t, g: gateway.New(gateway.Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})}
-	conf, err := config.Parse("test.yaml", []byte(w.yaml(upstream)), func(string) (string, bool) { return "", false })
+	conf, err := config.Source{Name: "test.yaml", Text: []byte(w.yaml(upstream)), HasRun: true}.Load() // A world may have holes.
 	e.must(err)
 	s, err := e.g.Compile(conf)
 	e.must(err)

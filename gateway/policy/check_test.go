@@ -101,7 +101,7 @@ policies:
 
 func TestCheckOfTheUsageRoutePaysOnlyItsOwnPolicies(t *testing.T) {
 	s := newRegistry(t, `routes: [{name: all, usage: true}]
-dimensions: [{name: tenant, from: "header:x-tenant"}]
+dimensions: [{name: tenant, from: "header:x-tenant", trusted: false}]
 usage: {by: [tenant]}
 policies: [{name: everywhere, limit: 10, window: 1h}, {name: own, routes: [all], limit: 10, window: 1h}]
 `).current.Load()

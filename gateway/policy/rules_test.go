@@ -253,7 +253,7 @@ func TestRefusedRequestCountsNoValue(t *testing.T) {
 }
 
 func TestDistinctInParallel(t *testing.T) {
-	g := newRegistry(t, byUser+"cluster: {max_wait: 10s}\npolicies: [{name: p, dimensions: [ip], distinct: user, limit: 5, window: 1h}]")
+	g := newRegistry(t, byUser+"cluster: {enabled: false, max_wait: 10s}\npolicies: [{name: p, dimensions: [ip], distinct: user, limit: 5, window: 1h}]")
 	var passed [20]atomic.Int64
 	var sending sync.WaitGroup
 	for i := range 10 * len(passed) {

@@ -114,7 +114,7 @@ var floors = map[string][]string{
 	"internal/match/routing":   {"gateway/route"},
 	"config/internal/addrlist": {"internal/net/iprange"},
 	"config/internal/routeset": {"internal/net/iprange", "internal/match/routing", "gateway/route"},
-	"config/internal/exposure": {"internal/match/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
+	"config/internal/exposure": {"internal/base/credential", "internal/match/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
 
 	"config":    {"internal/...", "config/internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
 	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "tls/internal/dns01", "golang.org/x", "github.com/pires/go-proxyproto"},
@@ -206,7 +206,7 @@ var floors = map[string][]string{
 	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "app/internal/configsecret", "internal/billing/archive", "internal/match/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "balancer", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "gateway/verdict", "overview", "telemetry", "tls", "usage/report"},
 
-	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "overview", "telemetry", "usage/report"},
+	"app":  {"app/internal/systemd", "internal/base/system", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "overview", "telemetry", "usage/report"},
 	"demo": {"internal/base/system", "internal/api", "loadgen"},
 	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/load", "gateway/pace", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli", "internal/base/release"},

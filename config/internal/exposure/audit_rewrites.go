@@ -8,7 +8,7 @@ import (
 // This file finds the rewrites that lead to a path of another route, and that don't say whether they are meant to.
 
 // checkRewrite reports the route j if judge: new_path would refuse one of its requests.
-func (s *audit) checkRewrite(j int) {
+func (s *Audit) checkRewrite(j int) {
 	open := &s.now.Routes[j]
 	if !open.Rewrite.ChangesPath() || open.Rewrite.Judge != "" {
 		return
@@ -31,7 +31,7 @@ func (s *audit) checkRewrite(j int) {
 }
 
 // closesOtherServers reports whether the route i only refuses, and its paths belong to other servers than those of the route j.
-func (s *audit) closesOtherServers(i, j int) (isElsewhere bool) {
+func (s *Audit) closesOtherServers(i, j int) (isElsewhere bool) {
 	if !s.now.Routes[i].OnlyRefuses() {
 		return false
 	}
@@ -46,9 +46,9 @@ func (s *audit) closesOtherServers(i, j int) (isElsewhere bool) {
 }
 
 // findRewriteOnto returns a request that the route j rewrites to a neighbor's path, and that judge: new_path would refuse.
-func (s *audit) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *routing.Neighbor) {
+func (s *Audit) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *routing.Neighbor) {
 	guard, open := &s.now.Routes[n.Route], &s.now.Routes[j]
-	if n.Lacks == "" {
+	if !s.isSought(&n, open) {
 		return probe{}, nil
 	}
 	p := protection{guard: guard, path: n.Path, limits: []string{n.Lacks}, successor: -1}
@@ -58,9 +58,16 @@ func (s *audit) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *r
 		if q.listener.Decides || len(d.applied) > 1 || isMatterOfOrder {
 			continue
 		}
-		if closedBy = s.run().closedBy(j, q); closedBy != nil {
+		if closedBy = s.run().closedBy(j, q); closedBy != nil && s.isSought(closedBy, open) {
 			return q, closedBy
 		}
 	}
 	return probe{}, nil
+}
+
+// isSought reports whether a neighbor has something that open lacks, and that this audit is about.
+func (s *Audit) isSought(n *routing.Neighbor, open *routeset.Route) bool {
+	neighbor := &s.now.Routes[n.Route]
+	lacksGuard := open.LackedGuard(neighbor) != "" && !neighbor.AdmitsAllAlike()
+	return n.Lacks != "" && lacksGuard != s.seeksLimits
 }

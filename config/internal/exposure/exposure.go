@@ -3,7 +3,7 @@
 //
 // There is one search. It pairs a protection with a route that might get around it, makes up requests for the pair, and sends
 // them through the gateway's own matching in package routing. [Compare] takes the protections from an earlier configuration, and
-// reports what an edit has exposed. [Audit] takes them from the same configuration, and reports what doesn't look intended.
+// reports what an edit has exposed. An [Audit] takes them from the same configuration, and reports what doesn't look intended.
 //
 // Every exposure comes with a request that shows it. The search may miss some, because it only guesses at regular expressions,
 // and doesn't evaluate conditions.
@@ -18,6 +18,9 @@ type Config struct {
 
 	// PolicyKinds maps each policy's text in Limits to one that is equal for policies which count the same thing.
 	PolicyKinds map[string]string
+
+	// PathPrefixes returns the prefixes to which a route's condition confines the path, or nil. It may be nil.
+	PathPrefixes func(when string) []string
 }
 
 // Exposure describes the requests that one route lets past one protection.

@@ -23,7 +23,7 @@ var (
 func TestCompareAndAuditFindTheSameRequest(t *testing.T) {
 	now := configOf(admin, v1, site)
 	compared, isComplete := Compare(configOf(admin, site), now, nil)
-	for _, found := range [][]Exposure{compared, Audit(now)} {
+	for _, found := range [][]Exposure{compared, NewGuardAudit(now).Exposures()} {
 		if !isComplete || len(found) != 1 {
 			t.Fatalf("got %+v", found)
 		}
@@ -38,7 +38,7 @@ func TestOnlyCompareSeesARemovedGuard(t *testing.T) {
 	if found, _ := Compare(configOf(admin, site), now, nil); len(found) != 1 || !found[0].IsLost || found[0].OnlyALimit {
 		t.Errorf("got %+v", found)
 	}
-	if found := Audit(now); found != nil {
+	if found := NewGuardAudit(now).Exposures(); found != nil {
 		t.Errorf("the audit finds %+v", found)
 	}
 }
@@ -47,7 +47,7 @@ func TestRequestThatTheGatewayRefusesIsNoExposure(t *testing.T) {
 	judged := v1
 	judged.Rewrite.Judge = routeset.JudgeNewPath
 	now := configOf(admin, judged, site)
-	if found, _ := Compare(configOf(admin, site), now, nil); found != nil || Audit(now) != nil {
-		t.Errorf("got %+v and %+v", found, Audit(now))
+	if found, _ := Compare(configOf(admin, site), now, nil); found != nil || NewGuardAudit(now).Exposures() != nil {
+		t.Errorf("got %+v and %+v", found, NewGuardAudit(now).Exposures())
 	}
 }

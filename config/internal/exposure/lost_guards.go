@@ -88,7 +88,7 @@ func lostPartOfAuth(was, now *routeset.Auth) string {
 func dropsAClaim(was, now []routeset.Claim) bool {
 	strictness := func(claims []routeset.Claim, name string) (n int) {
 		for _, c := range claims {
-			if c.Name == name && c.HasValues {
+			if c.Name == name && len(c.Values) > 0 {
 				n += 2
 			} else if c.Name == name {
 				n++

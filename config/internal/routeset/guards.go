@@ -10,17 +10,20 @@ type Auth struct {
 	Require       []string
 	Scopes        []string
 	Claims        []Claim
+	Issuers       []string // accepted issuers; empty for all
 	Optional      bool
 	AnonymousPlan string
 	DefaultPlan   string
 	DeniesUnknown bool // It refuses callers who are no customers.
-	Details       any  // These are the other settings that decide who gets in. Equal settings are deeply equal.
+
+	DeniesUnscoped bool           // refusal of the credentials that can't have scopes
+	Details        map[string]any // other settings that decide who gets in, by the kind of credential
 }
 
 // Claim is a claim that a token must have.
 type Claim struct {
-	Name      string
-	HasValues bool
+	Name   string
+	Values []string // accepted values; empty for all
 }
 
 // RestrictsAnonymous reports whether clients without a credential are refused, or get a plan. a may be nil.
@@ -42,7 +45,31 @@ func (a *Auth) demandsAllOf(other *Auth) bool {
 	case other.DeniesUnknown && !a.DeniesUnknown:
 		return false
 	}
-	return reflect.DeepEqual(a.Details, other.Details)
+	return !slices.ContainsFunc(a.Require, func(credential string) bool { return !a.checksLike(other, credential) })
+}
+
+// checksLike reports whether a refuses each credential of one kind that other refuses.
+func (a *Auth) checksLike(other *Auth, credential string) bool {
+	if !reflect.DeepEqual(a.Details[credential], other.Details[credential]) {
+		return false
+	}
+	switch credential {
+	case "key":
+		return true
+	case "jwt":
+		lacksClaim := slices.ContainsFunc(other.Claims, func(c Claim) bool { return !a.demandsClaim(c) })
+		return !lacksClaim && narrows(a.Issuers, other.Issuers)
+	}
+	return a.DeniesUnscoped || !other.DeniesUnscoped
+}
+
+func (a *Auth) demandsClaim(wanted Claim) bool {
+	return slices.ContainsFunc(a.Claims, func(c Claim) bool { return c.Name == wanted.Name && narrows(c.Values, wanted.Values) })
+}
+
+// narrows reports whether a list accepts no more than another. An empty list accepts everything.
+func narrows(list, other []string) bool {
+	return len(other) == 0 || (len(list) > 0 && hasAll(other, list))
 }
 
 func hasAll(list, wanted []string) bool {
@@ -63,6 +90,11 @@ func (r *Route) AdmitsAnyone() bool {
 	return (r.Auth == nil || r.Auth.Optional) && !hasRanges && !r.OnlyRefuses()
 }
 
+// AdmitsAllAlike reports whether r's auth, if it has any, keeps no client out and gives anonymous clients no plan.
+func (r *Route) AdmitsAllAlike() bool {
+	return r.AdmitsAnyone() && !r.Auth.RestrictsAnonymous() && len(r.GuardsOf) == 0
+}
+
 // LackedGuard names the first guard by which another route keeps out a client that r admits, or returns "".
 func (r *Route) LackedGuard(other *Route) string {
 	switch {
@@ -72,7 +104,7 @@ func (r *Route) LackedGuard(other *Route) string {
 		return "auth"
 	case other.Allow != nil && !r.lists.compare(r.Allow, other.Allow, within):
 		return "allow list"
-	case other.Deny != nil && !r.lists.compare(r.Deny, other.Deny, equal):
+	case other.Deny != nil && (r.Deny == nil || !r.lists.compare(other.Deny, r.Deny, within)):
 		return "deny list"
 	case !r.BorrowsGuardsLike(other):
 		return "guards_of"

@@ -27,6 +27,11 @@ func (r *Route) ForwardsAt(l *Listener) bool {
 	return r.HasPool()
 }
 
+// Bypasses reports whether r forwards requests on a listener without one of another route's guards.
+func (r *Route) Bypasses(guard *Route, l *Listener) bool {
+	return l.UsesRoutes && r.IsServedAt(l.Name) && r.ForwardsAt(l) && r.LackedGuard(guard) != ""
+}
+
 // KeepsListenersOf reports whether r is served only where another route is, or that route is not internal.
 func (r *Route) KeepsListenersOf(other *Route) bool {
 	if !other.Match.IsInternal() {

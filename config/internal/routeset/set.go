@@ -18,7 +18,8 @@ type Set struct {
 	// Table returns the table of [Match.Rule]. It is nil if the routes don't compile, which the gateway reports.
 	Table func() *route.Table
 
-	// Hidden maps each route that earlier ones hide at all of its listeners to one of those.
+	// Hidden maps each route that earlier ones hide at all of its listeners to one of those. It prefers one that
+	// bypasses the route's guards.
 	Hidden func() map[int]int
 
 	// Applications maps each pool that runs the same application as another to one pool of its group.
@@ -89,10 +90,13 @@ func (s *Set) findHidden() map[int]int {
 		table, _ := route.Compile(rules) // The same rules have compiled before.
 		unreachable := table.Unreachable()
 		for n, i := range served {
-			if by, isHidden := unreachable[n]; isHidden {
-				hidden[i] = served[by]
-			} else {
+			by, isHidden := unreachable[n]
+			_, hasHider := hidden[i]
+			switch {
+			case !isHidden:
 				reached[i] = true
+			case !hasHider || s.Routes[served[by]].Bypasses(&s.Routes[i], &l):
+				hidden[i] = served[by]
 			}
 		}
 	}

@@ -194,6 +194,23 @@ func TestABadObjectAffectsOnlyItsTeam(t *testing.T) {
 	}
 }
 
+// The owner's setting lets any issuer grant a scope, which weir rejects only on a route that uses it.
+func TestAnUnsafeSettingAffectsOnlyTheTeamThatUsesIt(t *testing.T) {
+	gateway := strings.Replace(sharedGateway, "    route_settings: {", `    auth:
+      issuers:
+        - {name: a, issuer: "https://a.test", audience: api}
+        - {name: b, issuer: "https://b.test", audience: api, prefix: b/}
+    route_settings: {scoped: {auth: {require: [jwt], scopes: [admin]}}, `, 1)
+	want := newCluster(t, gateway, goodTeam).viewOf("good")
+	c := newCluster(t, gateway, badRoute("app", ""), badPolicy("p", "HTTPRoute", "use: [scoped]"), goodTeam)
+	if diff := cmp.Diff(want, c.viewOf("good")); diff != "" {
+		t.Errorf("the good team's view has changed:\n%s", diff)
+	}
+	if got := c.viewOf("bad"); !strings.Contains(got, `"respond":{"status":500,`) || !strings.Contains(got, "any issuer") {
+		t.Errorf("the bad team's route doesn't fail with the reason:\n%s", got)
+	}
+}
+
 func TestTeamsTextIsNotExpanded(t *testing.T) {
 	for _, text := range []string{"${HOME}", "$${HOME}", "$$${HOME:-x}", "${ip}", "file:/etc/passwd", `\u0024{HOME}`, "a$"} {
 		rule := fmt.Sprintf(`matches: [{headers: [{name: X, value: %[1]q}], queryParams: [{name: q, value: %[1]q}]}]`, text)

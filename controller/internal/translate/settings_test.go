@@ -75,7 +75,7 @@ func serve(t *testing.T, rule string, policies ...string) *served {
 		t.Fatal(c.describe(result, false))
 	}
 	file := "{" + podSettings.ReplaceAllString(string(c.filesOf(result.Fleets[0])[bundle.Main]), "") + "}"
-	loaded, err := config.Parse("config.yaml", []byte(file), func(string) (string, bool) { return "", false })
+	loaded, err := config.Source{Name: "config.yaml", Text: []byte(file), GeneratedRoutes: true}.Load()
 	c.must(err)
 	s := &served{Route: &loaded.Routes[0], t: t, config: loaded, statuses: map[string]string{}}
 	for _, object := range result.Statuses {

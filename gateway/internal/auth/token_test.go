@@ -43,8 +43,9 @@ func TestTokens(t *testing.T) {
 	own := func(changes claims) string { return bearer(ownSecret, changes) }
 	partner := bearer(partnerSecret, claims{"iss": "partner", "org": "acme"})
 	const (
-		needsRole = ", jwt: {claims: [{name: role, values: [a, b]}]}"
-		badName   = "403 the caller's name is not a valid customer name"
+		needsScope = ", scopes: [write], jwt: {issuers: [own]}"
+		needsRole  = ", jwt: {issuers: [own], claims: [{name: role, values: [a, b]}]}"
+		badName    = "403 the caller's name is not a valid customer name"
 	)
 	for _, c := range []struct{ name, settings, field, want string }{
 		{"valid", "", own(nil), "pass acme/pro"},
@@ -67,8 +68,8 @@ func TestTokens(t *testing.T) {
 		{"a long name", "", own(claims{"sub": strings.Repeat("a", maxName+1)}), badName},
 		{"a name with a space at its end", "", own(claims{"sub": "acme "}), badName},
 		{"a name with a line break", "", own(claims{"sub": "ac\nme"}), badName},
-		{"the scope", ", scopes: [write]", own(claims{"scope": "read write"}), "pass acme/pro"},
-		{"another scope", ", scopes: [write]", own(claims{"scope": "read"}), "403 the route requires the scope write"},
+		{"the scope", needsScope, own(claims{"scope": "read write"}), "pass acme/pro"},
+		{"another scope", needsScope, own(claims{"scope": "read"}), "403 the route requires the scope write"},
 		{"an accepted value", needsRole, own(claims{"role": []string{"b", "c"}}), "pass acme/pro"},
 		{"another value", needsRole, own(claims{"role": "c"}), "403 the token's claim role"},
 		{"a required expiry", ", jwt: {claims: [{name: exp}]}", own(nil), "pass acme/pro"},

@@ -26,6 +26,9 @@ const (
 // withPlan applies a change's plan, at once or from its date. It creates a customer that does not exist.
 func (a *allowances) withPlan(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
 	c = c.At(now)
+	if err := a.checkHasPlan(c, change); err != nil {
+		return c, Invalid("plan", err)
+	}
 	if change.Plan == nil {
 		if change.From != "" {
 			return c, Invalid("from", errors.New("only plan changes can be scheduled: specify a plan as well"))
@@ -52,6 +55,19 @@ func (a *allowances) withPlan(c stored.Customer, change api.CustomerChange, now 
 		return c, Invalid("from", errors.New("cannot schedule a plan for a new customer: create the customer first, then schedule the change"))
 	}
 	return c.WithNext(plan, from), nil
+}
+
+// checkHasPlan refuses to create a customer without a plan, or to remove a plan, if that would open routes which plans exclude.
+func (a *allowances) checkHasPlan(c stored.Customer, change api.CustomerChange) error {
+	createsWithout := !c.Exists() && (change.Plan == nil || *change.Plan == "")
+	removes := c.Plan() != "" && change.Plan != nil && *change.Plan == ""
+	if !createsWithout && !removes {
+		return nil
+	}
+	if problem := a.conf().WithoutPlanProblem(); problem != "" {
+		return errors.New(problem)
+	}
+	return nil
 }
 
 // parseStart reads when a plan begins. "" gives the zero time, which means now.

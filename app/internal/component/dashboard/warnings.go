@@ -17,10 +17,15 @@ func (d *Dashboard) accessWarnings() (all []string) {
 			all = append(all, w.Message)
 		}
 	}
-	// If such a customer is in the file, the file has the warning already.
-	isInFile := slices.ContainsFunc(active.Conf.Customers, func(c config.Customer) bool { return c.Plan == "" })
-	if d.from.Gateway.Customers.Plans()[""] > 0 && !isInFile {
-		if warning := active.Conf.WithoutPlanWarning(); warning != "" {
+	// The file's own customers need a plan, unless they are suspended. Stored ones may predate the plans.
+	withoutPlanInFile := 0
+	for _, c := range active.Conf.Customers {
+		if c.Plan == "" {
+			withoutPlanInFile++
+		}
+	}
+	if d.from.Gateway.Customers.Plans()[""] > withoutPlanInFile {
+		if warning := active.Conf.WithoutPlanProblem(); warning != "" {
 			all = append(all, warning)
 		}
 	}

@@ -10,7 +10,7 @@ cluster: {enabled: true, bind: ":7946", advertise: "${POD_IP}", key: "file:/run/
 redis: {addresses: ["${REDIS}"], password: "${REDIS_PASSWORD}", tls: true, ca: /etc/weir/ca.pem}
 usage: {postgres: "postgres://weir:hunter2a@${DB_HOST}/weir", hash_key: "${HASH_KEY}"}
 control: {postgres: "${CONTROL_DSN}"}
-jwt: {jwks_file: /etc/weir/keys.json}
+jwt: {jwks_file: /etc/weir/keys.json, audience: api}
 alerts: {receivers: [{name: chat, type: slack, url: "${SLACK_URL}"}, {name: page, type: command, command: [/opt/page]}]}
 pools: [{name: app, endpoints: [{address: "${APP}"}]}]
 routes:

@@ -5,5 +5,5 @@ routes:
   - {name: promo, match: {path: "/promo/*"}, respond: {body: sale}}
   - {name: winter, match: {path: /promo/winter}, pool: app}
   - {name: orders, match: {path: "/orders/*"}, pool: app, allow: [10.0.0.0/8]}
-  - {name: lost, match: {path: /orders/lost}, pool: app, allow: [10.0.0.1]}
+  - {name: lost, match: {path: /orders/lost}, pool: app, allow: [10.0.0.0/8]}
 prices: [{name: searches, routes: [lookup], currency: EUR, price: 0.01}]

@@ -3,5 +3,5 @@ pools: [{name: app, endpoints: [{address: "10.0.0.5:80"}]}]
 routes:
   - {name: find, match: {path: /find}, pool: app}
   - {name: orders, match: {path: "/orders/*"}, pool: app, allow: [10.0.0.0/8]}
-  - {name: lost, match: {path: /orders/lost}, pool: app, allow: [10.0.0.1]}
+  - {name: lost, match: {path: /orders/lost}, pool: app, allow: [10.0.0.0/8]}
 prices: [{name: searches, routes: [find], currency: EUR, price: 0.01}]

@@ -1,0 +1,12 @@
+package config
+
+// checkSafety refuses a configuration that would run, but would admit or reveal more than it seems to. It needs one without
+// other faults. Each message says how to close the hole, and how to declare that it is meant.
+func (k *checker) checkSafety() {
+	k.checkProtections()
+	k.checkPayerPrivacy()
+	k.checkRights()
+	if !k.c.HasGeneratedRoutes {
+		k.checkBypasses()
+	}
+}

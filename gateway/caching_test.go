@@ -197,7 +197,7 @@ func TestHitAllocates(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
-	up := plainUpstream(t, "HTTP/1.1 200 OK\r\nCache-Control: max-age=600\r\nVary: accept-encoding\r\nContent-Length: 2\r\n\r\n{}")
+	up := plainUpstream(t, "HTTP/1.1 200 OK\r\nCache-Control: public, max-age=600\r\nVary: accept-encoding\r\nContent-Length: 2\r\n\r\n{}")
 	g := newGateway(t, poolYAML("", up)+"dimensions: [{name: user, from: 'header:x-user'}]\nroutes: [{name: all, pool: api, cache: {enabled: true, key: [user]}}]\npolicies: [{name: by-ip, dimensions: [ip], limit: 100000000}]\n")
 	k := dial(t, g)
 	req := []byte("GET /v1/items/42?page=2 HTTP/1.1\r\nHost: api.example.com\r\nAccept-Encoding: gzip\r\nX-User: somebody\r\nCookie: a=b\r\n\r\n")

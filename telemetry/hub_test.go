@@ -131,7 +131,7 @@ weir_cache_entries 3
 # HELP weir_cache_bytes Memory used by stored responses.
 # TYPE weir_cache_bytes gauge
 weir_cache_bytes 4000
-# HELP weir_cache_refused_total GET responses not stored. Reasons: forbidden (no-store, private or Authorization), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).
+# HELP weir_cache_refused_total GET responses not stored. Reasons: forbidden (no-store, private or a credential), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).
 # TYPE weir_cache_refused_total counter
 weir_cache_refused_total{reason="no_room"} 9
 weir_cache_refused_total{reason="too_large"} 8

@@ -173,7 +173,7 @@ var (
 	cacheEvicted   = desc("cache_evicted_total", "Cache entries evicted to free memory.")
 	cachePurged    = desc("cache_purged_total", "Responses purged, or invalidated by a write request.")
 	cacheUntold    = desc("cache_untold_total", "Cache invalidations not sent to other gateways because there were too many at once.")
-	cacheRefused   = desc("cache_refused_total", "GET responses not stored. Reasons: forbidden (no-store, private or Authorization), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).", "reason")
+	cacheRefused   = desc("cache_refused_total", "GET responses not stored. Reasons: forbidden (no-store, private or a credential), unfit (status or type), silent (no freshness stated), varies (Vary too broad), cookie (see ignore_cookies), too_large, no_room (too much in transit), purged (while arriving).", "reason")
 
 	compressBytes   = desc("compress_bytes_total", "Response bytes before (in) and after (out) compression.", "route", "direction")
 	compressSkipped = desc("compress_skipped_total", "Responses sent uncompressed because compress.max_memory was reached.", "route")

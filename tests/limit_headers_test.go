@@ -67,7 +67,7 @@ func TestSettleByServerTime(t *testing.T) {
 			close(entered)
 			<-release
 		case "/head", "/cached":
-			w.Header().Set("Cache-Control", "max-age=600")
+			w.Header().Set("Cache-Control", "public, max-age=600")
 			time.Sleep(work)
 		case "/body":
 			io.WriteString(w, "a")

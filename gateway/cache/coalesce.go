@@ -15,19 +15,15 @@ func (c *Cache) worthSharing(f *Flight, l *lookupState) bool {
 		return false
 	}
 	// The response to a signed-in user is usually private, so it takes evidence to the contrary.
-	return !f.isPersonal() || c.wasShareable(f.hash, l.base)
+	return f.credentials.isAnonymous() || c.wasShareable(f.hash, l.base)
 }
 
-// isPersonal reports whether the request has credentials, or a cookie that the policy doesn't ignore.
-func (f *Flight) isPersonal() bool {
-	return (f.cookie && !f.policy.StoreCookies) || len(f.credentials) > 0
-}
-
-// isShareable reports whether s shows that signed-in users get the same response. The policy's TTL on a response to an
-// anonymous request doesn't.
+// isShareable reports whether s shows that a signed-in user's response will be stored for the others too. The policy's TTL
+// or a plain max-age on a response to an anonymous request doesn't.
 func (f *Flight) isShareable(s *variant) bool {
 	isPerUser := slices.ContainsFunc(s.vary, func(v varyField) bool { return credential.Named(v.name) })
-	return s.reusable(s.came) && !isPerUser && (s.explicit || f.isPersonal())
+	isForAll := s.public || s.asset || !f.credentials.isAnonymous()
+	return s.reusable(s.came) && !isPerUser && isForAll
 }
 
 // noteShareable remembers whether a key's last response was shareable. Unlike the response, this outlasts a purge.

@@ -36,6 +36,8 @@ func TestUsersWaitOnlyForWhatWasShareable(t *testing.T) {
 		{"purged", purged(public), true},
 		{"purged, with a variant for each user", purged(public, "vary: cookie"), false},
 		{"stored only by the policy's TTL", expired(), false},
+		{"a lifetime without public", expired("cache-control: max-age=10"), false},
+		{"a style sheet", expired("cache-control: max-age=10", "content-type: text/css"), true},
 		{"validated each time", expired("cache-control: no-cache", `etag: "1"`), false},
 		{"private by now", turnedPrivate, false},
 	} {
@@ -54,7 +56,7 @@ func TestUsersWaitOnlyForWhatWasShareable(t *testing.T) {
 func TestIgnoredCookiesLetACrowdWait(t *testing.T) {
 	for field, waits := range map[string]bool{"cookie: ": true, "authorization: ": false} {
 		s := coalescing(t)
-		s.p.StoreCookies = true
+		s.p.IgnoreCookies = true
 		s.ask("/a", field+"ann")
 		if _, bob := s.ask("/a", field+"bob"); (bob.Outcome == Wait) != waits {
 			t.Errorf("with %q, the second user of a cold page gets %v, want a wait: %v", field, bob.Outcome, waits)

@@ -35,8 +35,9 @@
 //
 // # Where RFC 9111 leaves a choice
 //
-//   - A response without explicit freshness needs Policy.TTL or Policy.Heuristic, and a cacheable status. If the request had a
-//     Cookie, it must also vary by Cookie; see Policy.StoreCookies.
+//   - A response without explicit freshness needs Policy.TTL or Policy.Heuristic, and a cacheable status.
+//   - If neither the key nor Vary includes one of the request's [Credentials], the response needs public or s-maxage. If that
+//     credential is a cookie, an explicit lifetime also suffices for images, fonts, CSS and JavaScript.
 //   - A response that arrives stale is stored only if it may be served stale, or is explicitly stale and has a validator.
 //   - The policy's stale periods only extend a lifetime, and a lifetime of zero counts only for a 2xx response. A response's own
 //     stale-while-revalidate and stale-if-error need a 2xx status or a lifetime, which may be zero.
@@ -47,7 +48,7 @@
 //   - Endless bodies are not stored. Statuses about the request (400, 416, 431 and the like) are not stored and evict nothing.
 //   - A purged response is neither revived by a 304 nor served after an error.
 //   - RateLimit, X-RateLimit-* and Weir-* fields belong to one client and are not stored.
-//   - A response with Set-Cookie is not stored, even if it is public; see Policy.StoreCookies.
+//   - A response with Set-Cookie is not stored, even if it is public; see Policy.IgnoreCookies. That field is never stored.
 //   - s-maxage allows stale use only through the response's own stale-while-revalidate and stale-if-error. must-revalidate,
 //     proxy-revalidate and no-cache allow none.
 //   - A request for several ranges gets the whole body.

@@ -24,9 +24,8 @@ type Flight struct {
 
 	why forward // why it went on its way
 
-	authorized  bool     // the request has Authorization, or what counts as that
-	cookie      bool     // it has Cookie
-	credentials []string // lower-case names of the fields with credentials, except Cookie
+	credentials Credentials
+	authorized  bool // whether the key leaves out a credential other than a cookie
 
 	// For Begin and after it.
 	request Request
@@ -56,11 +55,11 @@ const (
 	Freshened      // the stored response is still valid: send Answer
 	Failed         // it is an error, and Rescue has something to send instead
 	Unmatched      // a 304 for another version: drop it and forward the client's original request
-	Forbidden      // no-store, private, or Authorization (RFC 9111, section 3.5)
+	Forbidden      // no-store, private, or a credential other than a cookie
 	Unfit          // uncacheable method or status, or a partial response
 	Silent         // no freshness lifetime, or stale without a validator
 	Varies         // Vary is * or names too many fields
-	Cookie         // see Policy.StoreCookies
+	Cookie         // Set-Cookie, a cookie in the request, or see Flight.mayBeOwn
 	TooLarge
 	NoRoom // too many bytes are being received
 	fates
@@ -75,15 +74,10 @@ func (c *Cache) newFlight(l *lookupState) *Flight {
 	f.key = Key{b: append([]byte(nil), l.q.Key.b...), url: l.q.Key.url, origin: l.q.Key.origin}
 	f.urlHash = c.hash(f.key.URL())
 	f.second = l.found.secondary(c.seed, l.q.Request)
-	f.cookie = has(l.q.Request, "cookie")
-	if f.authorized = l.authorized(); f.authorized {
-		f.second = ^f.second
-	}
-	if l.q.Credentials != nil {
-		f.credentials = l.q.Credentials.Of(l.q.Request)
-	}
+	f.credentials = l.q.credentials()
+	f.authorized = f.credentials.exposure(nil) == otherCredential
 	if f.authorized {
-		f.credentials = append(f.credentials, "authorization")
+		f.second = ^f.second
 	}
 	return f
 }
@@ -133,7 +127,9 @@ func (f *Flight) Begin(q *Query, r Response, wall time.Time) Fate {
 			f.forget()
 		case r.Status() < 500:
 			f.unshare(at.mono)
-			if !f.head && ofTarget(r.Status()) && !f.authorized {
+			// If a background refresh kept the stale response, users would never get a newer one.
+			isBackground := q.Request == nil
+			if !f.head && ofTarget(r.Status()) && (isBackground || f.speaksForBase()) {
 				f.forget()
 			}
 		}
@@ -188,8 +184,8 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 	if why := f.complete(s, r, &d, at); why != Stores {
 		return why
 	}
-	if f.presumes(s, &d) || f.mayBeOwn(s) {
-		return Cookie
+	if why := f.sharing(s); why != Stores {
+		return why
 	}
 	f.making, f.length = s, -1
 	if n, ok := number(first(r, "content-length")); ok {

@@ -2,7 +2,6 @@ package cache
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"weir/internal/base/mono"
@@ -22,43 +21,16 @@ func (f *Flight) storable(r Response, d *directives) Fate {
 	switch {
 	case d.has(noStore | private):
 		return Forbidden
-	case f.authorized && !d.has(public|mustRevalidate) && d.sMaxAge == none: // section 3.5
-		return Forbidden
 	case f.refusesCookies(r, d):
 		return Cookie
 	}
 	return Stores
 }
 
-// refusesCookies reports whether r has a Set-Cookie that keeps it from being stored. RFC 9111 would allow that, but
-// session middleware adds its cookie to responses that the application has marked public.
-func (f *Flight) refusesCookies(r Response, d *directives) bool {
-	return !f.policy.StoreCookies && has(r, "set-cookie") && !slices.Contains(d.withheld, "set-cookie")
-}
-
-// mayBeOwn reports whether s may be one user's own, although other users would find it. With max-age=0 or no-cache, the server
-// expects to check each user, and Express sends that with private files too. Validation doesn't make such a response
-// safe to store, because two users' files can have the same date or ETag.
-func (f *Flight) mayBeOwn(s *variant) bool {
-	if s.reusable(s.born) {
-		return false
-	}
-	isIgnored := func(name string) bool { return !varies(s.vary, name) }
-	byCookie := f.cookie && !f.policy.StoreCookies && isIgnored("cookie")
-	return byCookie || slices.ContainsFunc(f.credentials, isIgnored)
-}
-
 // endless reports whether a body is made not to end: those who wait for it would wait for nothing.
 func endless(r Response) bool {
-	v, _, _ := strings.Cut(first(r, "content-type"), ";")
-	v = trim(v)
+	v := mediaType(r)
 	return is(v, "text/event-stream") || is(v, "multipart/x-mixed-replace")
-}
-
-// presumes reports whether s is stored by what the policy says and not by what the response does, and to a request with a cookie, by which it may
-// not have been selected: then what is one client's might be sent to others.
-func (f *Flight) presumes(s *variant, d *directives) bool {
-	return f.cookie && !f.policy.StoreCookies && !s.explicit && !d.has(public|noCache) && !varies(s.vary, "cookie")
 }
 
 // useful reports whether there is a use for s: it is fresh, or may be served stale, or can be validated and the origin wants caches to.
@@ -111,12 +83,12 @@ func (f *Flight) merge(r Response, at instant) (stored bool) {
 		return false
 	}
 	s.body = f.base.body
-	isForOneUser := f.presumes(s, &d) || f.mayBeOwn(s) || f.refusesCookies(r, &d)
+	isForOneUser := f.sharing(s) != Stores || f.refusesCookies(r, &d)
 	if why == Stores && !isForOneUser && s.useful(&d, at.mono) {
 		stored = f.store(s, f.base)
 	}
 	// A response for one user says nothing about what the others would get.
-	keepsOld := (f.authorized || isForOneUser) && !d.has(noStore|private)
+	keepsOld := (!f.speaksForBase() || isForOneUser) && !d.has(noStore|private)
 	if !stored && !keepsOld {
 		f.forget()
 	}

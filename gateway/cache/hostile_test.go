@@ -96,7 +96,7 @@ func TestRescueIsForTheSameVariant(t *testing.T) {
 func TestWhoIsKnownIsNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := coalescing(t)
-		s.store("/a", "x", "cache-control: max-age=10") // Without a shareable response, they wouldn't wait at all.
+		s.store("/a", "x", "cache-control: public, max-age=10") // Without a shareable response, they wouldn't wait at all.
 		s.pass(time.Minute)
 		q, known := s.ask("/a", "authorization: x")
 		s.want(known, Miss)

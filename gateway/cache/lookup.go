@@ -76,9 +76,6 @@ type lookupState struct {
 	base  *variant  // of it what answers the request, or nil
 }
 
-// authorized reports whether the request is one of somebody who is known (RFC 9111, section 3.5).
-func (l *lookupState) authorized() bool { return l.q.Known || has(l.q.Request, "authorization") }
-
 // forward makes a an answer for a request that must go to the upstream, or may wait for one that does.
 func (c *Cache) forward(l *lookupState, a *Answer, why forward) {
 	q := l.q

@@ -32,9 +32,9 @@ type Policy struct {
 	// IgnoreClient ignores a request's Cache-Control and Pragma, except no-store and only-if-cached (RFC 9111, section 5.2.1).
 	// Untrusted clients could use them to bypass the cache.
 	IgnoreClient bool
-	// StoreCookies treats responses with Set-Cookie like any other. Otherwise they need no-cache="set-cookie" or
-	// private="set-cookie". The cookies of a 304 are never stored.
-	StoreCookies bool
+	// IgnoreCookies says that a request's cookies are no credential, and that a response with Set-Cookie is stored without
+	// that field. Otherwise such a response needs no-cache="set-cookie" or private="set-cookie".
+	IgnoreCookies bool
 }
 
 // A Query is a request as the cache sees it. The caller may change Now and ask again.
@@ -44,11 +44,9 @@ type Query struct {
 	Policy  *Policy // nil disables caching
 	Now     mono.Time
 
-	// Credentials finds the lower-case names of a request's other fields that identify a user, such as x-api-key.
-	// It may be nil, and isn't called for a fresh response.
-	Credentials interface{ Of(Request) []string }
+	// User finds the request's credentials, and isn't called for a fresh response. If it is nil, Authorization and Cookie count.
+	User interface{ Credentials() Credentials }
 
-	Known  bool // authenticated by other means than Authorization, and treated alike
 	Bypass bool // skip the cache: the request has a body, or its key does not describe it
 	Loaded bool // the gateway is overloaded; see StaleUnderLoad
 	Waited bool // it has waited for a flight

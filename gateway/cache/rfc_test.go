@@ -124,7 +124,7 @@ func (s *sim) setPolicy(args string) string {
 		case "ignore":
 			s.p.IgnoreClient = true
 		case "cookies":
-			s.p.StoreCookies = true
+			s.p.IgnoreCookies = true
 		default:
 			return "unknown policy " + k
 		}

@@ -92,6 +92,11 @@ type asked1 struct {
 	loaded bool
 }
 
+// withCertificate is a user whose credential is no field.
+type withCertificate struct{}
+
+func (withCertificate) Credentials() Credentials { return Credentials{Unkeyed: []string{NoField}} }
+
 // reply1 is what the origin says if it is asked.
 type reply1 struct {
 	*head
@@ -129,7 +134,10 @@ func (s *sim) date(offset time.Duration) string { return s.wall.Add(offset).UTC(
 
 // do carries one request to its end as the gateway would.
 func (s *sim) do(r *asked1, o *reply1) result {
-	q := &Query{Request: r.head, Key: &r.key, Policy: &s.p, Now: s.now, Bypass: r.body, Known: r.known, Loaded: r.loaded}
+	q := &Query{Request: r.head, Key: &r.key, Policy: &s.p, Now: s.now, Bypass: r.body, Loaded: r.loaded}
+	if r.known {
+		q.User = withCertificate{}
+	}
 	a := s.c.Lookup(q)
 	res := result{outcome: a.Outcome}
 	switch a.Outcome {

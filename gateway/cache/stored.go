@@ -24,6 +24,8 @@ type variant struct {
 	etag  string
 	came  mono.Time // when its head did
 
+	public    bool // whether it has public or s-maxage
+	asset     bool // whether it is an image, a font, CSS or JavaScript with an explicit lifetime
 	shareable bool // see Flight.isShareable
 
 	lastModified   string // as it is in head; "" if it is not a date
@@ -142,6 +144,8 @@ func (r *resource) secondary(seed maphash.Seed, req Fields) uint64 {
 // assess says how long a response may be used, and how it can be validated. d is what the response says.
 func (f *Flight) assess(r Response, d *directives, at instant) *variant {
 	s := &variant{status: r.Status(), timing: timingOf(f.policy, r, d, f.begun, at), came: at.mono}
+	s.public = d.has(public) || d.sMaxAge != none
+	s.asset = s.explicit && isAsset(r)
 	if v := first(r, "etag"); entityTag(v) {
 		s.etag = string([]byte(v))
 	}
@@ -225,6 +229,8 @@ func kept(name string, lists ...[]string) bool {
 	case is(name, "content-length"), is(name, "age"), is(name, "proxy-authentication-info"):
 		return false
 	case is(name, "ratelimit"), is(name, "ratelimit-policy"), begins(name, "x-ratelimit-"), begins(name, "weir-"): // one client's account
+		return false
+	case is(name, "set-cookie"), is(name, "set-cookie2"):
 		return false
 	}
 	for _, names := range lists {

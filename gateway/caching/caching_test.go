@@ -19,10 +19,12 @@ import (
 )
 
 // configure returns a configuration whose one route has these settings.
-func configure(t testing.TB, route string) (*config.Config, *request.Rules) {
+func configure(t testing.TB, dimensions, route string) (*config.Config, *request.Rules) {
 	t.Helper()
 	yaml := `listeners: [{name: web, address: '127.0.0.1:0'}]
 pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]
+trusted_proxies: [192.0.2.0/24]
+` + dimensions + `
 routes: [{name: all, pool: api, ` + route + "}]\n"
 	c, err := config.Parse("test.yaml", []byte(yaml), func(string) (string, bool) { return "", false })
 	if err != nil {
@@ -46,7 +48,11 @@ type rig struct {
 }
 
 func newRig(t *testing.T, settings string) *rig {
-	c, rules := configure(t, "cache: {enabled: true"+settings+"}")
+	return newRigWith(t, "", "cache: {enabled: true"+settings+"}")
+}
+
+func newRigWith(t *testing.T, dimensions, route string) *rig {
+	c, rules := configure(t, dimensions, route)
 	g := &rig{Registry: NewRegistry(), rules: rules}
 	store, err := g.Compile(c)
 	if err != nil {
@@ -67,10 +73,11 @@ func (g *rig) outgoing(target, lines string) *transform.Outgoing {
 }
 
 // get serves a request. The endpoint takes its Cache-Control from the parameter cc, and echoes Weir-Degraded as the body.
-func (g *rig) get(target string) (fields, body string) {
+func (g *rig) get(target string) (fields, body string) { return g.serve(g.outgoing(target, "")) }
+
+func (g *rig) serve(out *transform.Outgoing) (fields, body string) {
 	var l Lookup
 	defer l.Close()
-	out := g.outgoing(target, "")
 	if found, _ := l.Find(g.route, out); found {
 		return string(l.Answer.AppendFields(nil)), string(l.Answer.Body)
 	}

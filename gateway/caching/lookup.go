@@ -13,7 +13,6 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/base/credential"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )
@@ -98,9 +97,7 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	}
 	l.key.Add(http1.View(spelling), len(spelling) > 0)
 	r.Scratch = spelling
-	for _, d := range route.Key {
-		l.key.Add(r.Dimension(d))
-	}
+	l.addDimensions(r)
 	if route.Pool != nil {
 		l.key.Add(route.Pool(r), true)
 	}
@@ -113,29 +110,9 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	if route.private {
 		l.addCaller(r)
 	}
-	known := r.Identified() || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
-	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
+	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, User: l, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
-	l.query.Credentials = credentialFields{}
 	return true
-}
-
-// credentialFields implements cache.Query.Credentials. A proof that weir has checked counts as Authorization.
-type credentialFields struct{}
-
-func (credentialFields) Of(r cache.Request) (names []string) {
-	out := r.(*transform.Outgoing)
-	if out.Request.Caller.Proof > request.Anonymous {
-		names = append(names, "authorization")
-	}
-	h := out.Request.Head
-	for i := range h.Fields {
-		name := h.Name(i)
-		if credential.Named(http1.View(name)) && !http1.EqualFold(name, "cookie") && out.Forwards(i) {
-			names = append(names, string(bytes.ToLower(name)))
-		}
-	}
-	return names
 }
 
 // addCaller adds to the key all that the endpoint learns of the caller. So anonymous callers share their responses.
@@ -388,7 +365,6 @@ func (r *Route) Explain(out *transform.Outgoing) string {
 	}
 	defer l.Leave()
 	l.query.Request = onlyIfCached{out}
-	l.query.Credentials = nil // Nothing is fetched or stored.
 	if l.ask(); l.result == unavailable {
 		l.result = miss
 	}

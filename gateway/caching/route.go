@@ -2,7 +2,6 @@ package caching
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +24,18 @@ type Route struct {
 
 	Key []int // dimensions that tell callers apart
 
+	implied        []int    // further dimensions in the key: trusted ones, and those in headers that the route sets
+	trustedHeaders []string // the sources of those trusted dimensions
+	keyedHeaders   []keySource
+	keyedCookies   []keySource
+	keyedNames     []int    // dimensions in the key that hold the common name of the client's certificate
+	serviceHeaders []string // the client's headers that the forward-auth service gets
+	keyCookie      string   // the cookie that holds an API key, or ""
+
+	sendsAuthorization bool // whether the route sets that header itself
+
 	private  bool // each proven caller has its own responses
+	shared   bool // cache.shared
 	store    *cache.Cache
 	policy   cache.Policy
 	identity string // of all that gives a stored response its meaning, so a changed route finds nothing
@@ -58,19 +68,16 @@ func NewRoute(store *cache.Cache, c *config.Route, rules *request.Rules, t *tran
 		return nil
 	}
 	_, tags, _ := strings.Cut(k.Tags, ":")
-	r := &Route{store: store, timeout: c.Timeout, dropped: &t.Response, recode: re,
+	r := &Route{store: store, shared: k.Shared, timeout: c.Timeout, dropped: &t.Response, recode: re,
 		policy: cache.Policy{MaxObject: int64(k.MaxObject), TTL: k.TTL, StaleWhileRevalidate: k.StaleWhileRevalidate,
 			StaleIfError: k.StaleIfError, StaleUnderLoad: k.StaleUnderLoad, Heuristic: float64(k.Heuristic),
-			IgnoreClient: k.IgnoreClient, StoreCookies: k.IgnoreCookies, Coalesce: k.Coalesce, Tags: strings.ToLower(tags)}}
-	for _, d := range k.Key {
-		r.Key = append(r.Key, rules.Index(d))
+			IgnoreClient: k.IgnoreClient, IgnoreCookies: k.IgnoreCookies, Coalesce: k.Coalesce, Tags: strings.ToLower(tags)}}
+	dimensions := r.compileKey(c, rules, t)
+	if c.Auth != nil {
+		r.keyCookie = c.Auth.Key.Cookie
 	}
-	groupsCallers := func(d int) bool { return rules.IsCallerDimension(d) && rules.Dimensions[d].Name != "key_id" }
-	r.private = c.Auth != nil && !k.Shared && !slices.ContainsFunc(r.Key, groupsCallers)
-	r.Key = append(r.Key, t.QueryDimensions...) // another query gets another response
-
-	if c.PoolBy != "" { // and so does another pool
-		r.Key = append(r.Key, rules.Index(c.PoolBy))
+	if c.Auth.Accepts("forward") {
+		r.serviceHeaders = c.Auth.Forward.RequestHeaders
 	}
 	split, _ := json.Marshal(c.Split) // by value, since it has pointers
 
@@ -78,8 +85,8 @@ func NewRoute(store *cache.Cache, c *config.Route, rules *request.Rules, t *tran
 	if re.ChangesResponse() {
 		changeable = re.Response.Limit
 	}
-	r.identity = identity.Of(c.Name, c.Pool, c.PoolBy, split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, rules.Meaning(k.Key...),
-		c.Auth != nil, r.private)[:16]
+	r.identity = identity.Of(c.Name, c.Pool, c.PoolBy, split, c.Rewrite, c.Request, t.Response.Drop, changeable, k.IgnoreCookies, k.Shared,
+		rules.Meaning(dimensions...), r.trustedHeaders, c.Auth != nil, r.private)[:16]
 	for i, name := range resultNames {
 		r.results[i] = hub.CacheRequests(c.Name, name)
 	}

@@ -397,9 +397,6 @@ func (r *Request) Authenticate() verdict.Verdict {
 	return v
 }
 
-// Identified reports whether the client has shown a certificate, or a token that was found good.
-func (r *Request) Identified() bool { return r.token.claims != nil || r.Conn.ClientCert != nil }
-
 // Ambiguity says why servers could read a query parameter or cookie that limits go by differently than the gateway; "" if they can't.
 func (r *Request) Ambiguity() string {
 	if doubts := r.Rules.valueDoubts(r); doubts != nil {

@@ -48,6 +48,7 @@ type Rules struct {
 	plans       []config.Plan
 	trusted     iprange.Set
 	tokenField  string
+	keyHeaders  []string // the headers that routes name for API keys
 	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
 	guarded     []string // header fields whose look-alikes are not sent on
 	oddNames    bool     // some of them have characters other than letters, digits and -
@@ -159,6 +160,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		}
 	}
 	s.noteRewrites(c.Routes)
+	s.keyHeaders = keyHeadersOf(c.Routes)
 	s.plans = c.Plans
 	s.hasTeams = c.HasGeneratedRoutes
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {

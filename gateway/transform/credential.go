@@ -12,7 +12,35 @@ import (
 	"weir/limiter"
 )
 
-// This file tells the cache about the credentials that an endpoint does not get.
+// This file tells the cache what an endpoint learns of the client, and which credentials it does not get.
+
+// SendsInHeader reports whether a request header that the route sets or adds has dimension i in it.
+func (t *Route) SendsInHeader(i int) bool {
+	return slices.ContainsFunc(t.Request.add, func(f field) bool {
+		return slices.ContainsFunc(f.value, func(p part) bool { return p.dim == i })
+	})
+}
+
+// SendsAuthorization reports whether the route sets or adds an Authorization header of its own.
+func (t *Route) SendsAuthorization() bool {
+	return slices.ContainsFunc(t.Request.add, func(f field) bool { return strings.EqualFold(f.name, "authorization") })
+}
+
+// ClientCookies returns the client's cookies that the endpoint gets, as one list.
+func (o *Outgoing) ClientCookies() string {
+	r := o.Request
+	if slices.Contains(o.Route.Request.Drop, "cookie") {
+		return ""
+	}
+	if o.Route.keyCookie != "" {
+		return http1.View(r.AppendCookiesExcept(nil, o.Route.keyCookie))
+	}
+	if i := r.Next("cookie", 0); i < 0 || !o.Forwards(i) {
+		return ""
+	}
+	list, _ := r.Header("cookie")
+	return list
+}
 
 // findCredentialFields returns the fields by which the endpoint can say that a response depends on a removed credential. There
 // are none if it learns nothing of the caller, by auth or by a template.

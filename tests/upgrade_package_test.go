@@ -13,10 +13,10 @@ listeners: [{name: web, address: "127.0.0.1:8000", allow: ["file:office.txt"]}]
 routes: [{name: all, respond: {body: "${GREETING}"}}]
 `
 
-// upgradeDropIn gives the service another file, and the variables and the credential that this file needs.
+// upgradeDropIn gives the service another file, and the flag, the variables and the credential that this file needs.
 const upgradeDropIn = `[Service]
 ExecStart=
-ExecStart=/usr/bin/weir run --config=/etc/weir/other.yaml
+ExecStart=/usr/bin/weir run --config=/etc/weir/other.yaml --local-admin 127.0.0.1:9902 --admin.address 127.0.0.1:9901
 Environment="ADDRESS=127.0.0.1:8000" "UNUSED=two words"
 EnvironmentFile=/etc/weir/more.env
 LoadCredential=office:/root/office.txt
@@ -24,6 +24,7 @@ LoadCredential=office:/root/office.txt
 
 const upgradeOtherConfig = `
 listeners: [{name: web, address: "${ADDRESS}", allow: ["file:${CREDENTIALS_DIRECTORY}/office"]}]
+pools: [{name: app, endpoints: [{address: "127.0.0.1:8080"}]}] # valid only with the flag --admin.address
 routes: [{name: all, respond: {body: "${GREETING} ${MORE}"}}]
 `
 

@@ -15,6 +15,7 @@ import (
 	"weir/app/internal/configsecret"
 	"weir/app/internal/systemd"
 	"weir/config"
+	"weir/internal/base/system"
 )
 
 // Options configures Run.
@@ -152,12 +153,19 @@ func (a *app) announce(o Options) {
 	}
 }
 
-// onHangups handles SIGHUP until ctx ends.
+// onHangups handles SIGHUP, and the signal that only reopens the log, until ctx ends.
 func (a *app) onHangups(ctx context.Context, hangups <-chan struct{}) {
+	reopens := make(chan os.Signal, 1)
+	for _, s := range system.ReopenSignals {
+		signal.Notify(reopens, s)
+	}
+	defer signal.Stop(reopens)
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-reopens:
+			a.logs.Reopen()
 		case <-hangups:
 			a.service.Reload(func() {
 				a.logs.Reopen() // log rotation must work even if the reload fails

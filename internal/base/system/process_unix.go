@@ -3,9 +3,13 @@
 package system
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 )
+
+// ReopenSignals are the signals that ask a server to reopen its log files, as nginx has it.
+var ReopenSignals = []os.Signal{syscall.SIGUSR1}
 
 // BasicEnv names the environment variables that any program may expect. They hold no secrets.
 var BasicEnv = []string{"PATH", "HOME", "LANG", "TZ", "TMPDIR"}

@@ -3,12 +3,16 @@ package system
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
 )
+
+// ReopenSignals is empty, because Windows has no signal that asks a server to reopen its log files.
+var ReopenSignals []os.Signal
 
 // BasicEnv names the environment variables that any program may expect. They hold no secrets.
 var BasicEnv = []string{"PATH", "PATHEXT", "SystemRoot", "ComSpec", "USERPROFILE", "TEMP", "TMP", "TZ"}

@@ -101,6 +101,9 @@ func (r *Reloader) KeptFiles() string {
 		return state + ". The configuration is invalid without it, so a restart would fail. " +
 			"Restore the content, or fix the errors that weir validate shows"
 	}
-	return state + ", because dropping it would expose a route. " +
-		"Restore the content, or run weir reload on that gateway to drop it. A restart drops it too"
+	state += ", because dropping it would expose a route. Restore the content, or run weir reload on that gateway to drop it. "
+	if file.Node.RefuseVanishedFiles {
+		return state + "A restart drops it too"
+	}
+	return state + "SIGHUP and a restart drop it too"
 }

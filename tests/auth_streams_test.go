@@ -32,9 +32,9 @@ jwt: {secret: "` + tokenSecret + `"}
 dimensions: [{name: subject, from: "jwt:sub"}]
 policies: [{name: rate, dimensions: [subject], routes: [claims], limit: 100, window: 1s}]
 routes:
-  - {name: closing, match: {headers: [{name: x-route, value: closing}]}, pool: up}
-  - {name: claims, match: {headers: [{name: x-route, value: claims}]}, pool: up}
-  - {name: feed, match: {headers: [{name: x-route, value: feed}]}, pool: up, auth: {require: [key]}}
+  - {name: closing, match: {when: 'request.headers["x-route"] == "closing"'}, pool: up}
+  - {name: claims, match: {when: 'request.headers["x-route"] == "claims"'}, pool: up}
+  - {name: feed, match: {when: 'request.headers["x-route"] == "feed"'}, pool: up, auth: {require: [key]}}
   - {name: api, pool: up, auth: {require: [key, jwt, basic], basic: {file: "@users"}}}
 `
 	w := startWeir(t, config, map[string]string{"up": serve(t, endless(nil)).addr, "users": users})
@@ -80,7 +80,7 @@ routes:
 	w.writeConfig(strings.NewReplacer(
 		"{name: trial}, ", "",
 		"{name: free}", "{name: free, routes: [api]}",
-		"closing}]}, pool: up", "closing}]}, pool: up, auth: {require: [key]}",
+		`"closing"'}, pool: up`, `"closing"'}, pool: up, auth: {require: [key]}`,
 		"routes:\n", "routes:\n  - {name: refused, match: {headers: [{name: x-route, value: refused}]}, respond: {status: 403}}\n",
 		"{name: api, pool: up", "{name: api, deny: [192.0.2.1], pool: up",
 		`address: "@web"`, `address: "@web", deny: [192.0.2.2]`,

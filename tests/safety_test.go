@@ -5,8 +5,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"weir/tests/servers"
 )
 
 const safetyBase = `
@@ -66,20 +64,21 @@ policies: [{name: once, routes: [limited, written], limit: 1, window: 1h}]
 	}
 }
 
-// TestCustomerWithoutAPlan upgrades a gateway whose store has such a customer.
+// TestCustomerWithoutAPlan restarts a gateway whose store had such a customer before a plan excluded a route.
 func TestCustomerWithoutAPlan(t *testing.T) {
 	t.Parallel()
-	w := startWeirAs(t, safetyBase+`
+	w := startWeir(t, safetyBase+`
 routes:
   - {name: export, match: {path: /export}, pool: app, auth: {require: [key]}}
   - {name: api, pool: app, auth: {require: [key]}}
-plans: [{name: free, routes: [api]}, {name: gold}]
-`, nil, servers.LastRelease(t))
+plans: [{name: free}, {name: gold}]
+`, nil)
 	w.apiShows("POST", "customers", `{"name": "old"}`, http.StatusCreated)
 	w.stop()
 
 	const problem = "customers without a plan may use routes that plans exclude (export)"
-	w = w.againAs(weirBin)
+	w.rewrite(t, "{name: free}", "{name: free, routes: [api]}")
+	w = w.again()
 	w.awaitStatus(problem, true)
 	w.apiShows("POST", "customers", `{"name": "new"}`, http.StatusUnprocessableEntity, problem)
 	w.apiShows("PATCH", "customers/old", `{"suspended": true}`, http.StatusOK)

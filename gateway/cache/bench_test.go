@@ -16,8 +16,8 @@ func hot(t testing.TB, body int) (*sim, *Query) {
 	q.Request = &views{get("", "host: h", "user-agent: test/1.0", "accept: */*", "accept-encoding: gzip, br", "cookie: a=b")}
 	q.Key.SetURL("http", "h", "/v1/items/42", "?page=2")
 	a := s.c.Lookup(q)
-	a.Flight.Begin(q, response(200, "server: test", "cache-control: max-age=60", "content-type: application/json", "vary: Accept-Encoding",
-		`etag: "v1"`, "last-modified: "+s.date(-time.Hour), "date: "+s.date(0)), s.wall)
+	a.Flight.Begin(q, response(200, "server: test", "cache-control: public, max-age=60", "content-type: application/json",
+		"vary: Accept-Encoding", `etag: "v1"`, "last-modified: "+s.date(-time.Hour), "date: "+s.date(0)), s.wall)
 	a.Flight.Fill(make([]byte, body))
 	a.Flight.Commit()
 	return s, q

@@ -69,17 +69,16 @@ func (k *checker) checkCluster() {
 		k.fault("redis.prefix", "%s is not a valid prefix: use up to 64 characters, with no spaces, control characters or braces", quote(r.Prefix))
 	}
 	k.known.clustered, k.known.stored = c.Enabled, len(r.Addresses) > 0
-	k.known.sharesByDefault = k.c.DefaultScope == "cluster"
 }
 
-// warnOfLoopbackCluster finds a gateway that the peers in its join list can't reach. With advertise, a proxy may forward to it.
-func (c *Config) warnOfLoopbackCluster(warn warnFunc) {
-	cluster := &c.Cluster
+// checkClusterIsReachable refuses a gateway that the peers in its join list can't reach. With advertise, a proxy may forward to it.
+func (k *checker) checkClusterIsReachable() {
+	cluster := &k.c.Cluster
 	isRemote := func(seed string) bool { return !isLoopbackAddress(seed) && !(address{host: seed}).isLoopback() }
 	if cluster.Enabled && cluster.Advertise == "" && isLoopbackAddress(cluster.Bind) && slices.ContainsFunc(cluster.Join, isRemote) {
 		port := cluster.Bind[strings.LastIndexByte(cluster.Bind, ':'):]
-		warn("cluster.bind", "gateways on other machines cannot reach %s, so each enforces its limits alone; set `bind: %q`, "+
-			"which needs a `key` from weir keygen", cluster.Bind, port)
+		k.fault("cluster.bind", "gateways on other machines cannot reach %s, so each would enforce its limits alone; set `bind: %q`, "+
+			"which needs a `key` from weir keygen. If they reach it through a proxy, set `advertise` to that address", cluster.Bind, port)
 	}
 }
 

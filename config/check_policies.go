@@ -389,22 +389,21 @@ func (b *policySet) checkScope(i int) {
 	if p.Scope != "strict" && t.has("on_outage") && p.OnOutage != "cluster" {
 		b.fault(i, "on_outage", "on_outage applies only to `scope: strict`, but the scope is %s", p.Scope)
 	}
-	isUnscoped := p.Scope == "local" && b.known.clustered && !t.has("scope")
+	missesDefault := p.Scope == "local" && b.known.sharesByDefault && !t.has("scope") && p.Parent == ""
 	switch {
 	case p.Mode == "off":
 	case p.Scope == "cluster" && b.known.sharesByDefault && !b.known.clustered: // default_scope has the warning.
 	case p.Scope == "cluster" && !b.known.clustered:
 		p.warning = "clustering is not enabled, so the limit applies to this gateway only; set `cluster: {enabled: true}` to share the limit"
-	case isUnscoped && p.Algorithm != "quota" && p.Parent == "": // A child has its parent's scope.
-		p.warning = "each gateway in the cluster grants the full limit; set `scope: cluster` to share one limit, or `scope: local` if that is intended"
-	case isUnscoped && p.Algorithm == "quota":
-		p.warning = "each gateway in the cluster grants the full quota; set `scope: cluster` to share one quota, or `scope: local` if that is intended"
+	case missesDefault:
+		p.warning = "the limit is too large to share, so each gateway grants all of it; lower it, or set `scope: local` if that is intended"
 	case p.Scope == "strict" && !b.known.stored:
 		b.fault(i, "scope", "the strict scope requires Redis%s",
 			phrase{fileOnly: "; set `redis: {addresses: [\"127.0.0.1:6379\"]}`", kind: faultkind.NeedsSection})
 	}
 	if p.Scope == "cluster" && p.Limit.Units > maxShared {
-		b.fault(i, "limit", "%d is too large for `scope: cluster`, where the maximum is %d", p.Limit.Units, int64(maxShared))
+		b.fault(i, "limit", "%d is too large for `scope: cluster`, where the maximum is %d: lower it, or set `scope: local`",
+			p.Limit.Units, int64(maxShared))
 	}
 }
 

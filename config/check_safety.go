@@ -4,6 +4,7 @@ package config
 // other faults. Each message says how to close the hole, and how to declare that it is meant.
 func (k *checker) checkSafety() {
 	k.checkProtections()
+	k.checkClusterIsReachable()
 	k.checkPayerPrivacy()
 	k.checkRights()
 	if !k.c.HasGeneratedRoutes {

@@ -27,7 +27,7 @@ func (k *checker) checkShaping() {
 			k.checkReference(path+".by", "dimension", rules[i].By, &k.known.dimensions)
 		}
 		if !k.given(path + ".scope") {
-			rules[i].Scope = k.c.DefaultScope
+			rules[i].Scope = cmp.Or(k.c.DefaultScope, "local")
 		}
 		k.checkRates(&rules[i], path)
 		k.checkShapingOverrides(&rules[i], path)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestDefaultScope(t *testing.T) {
@@ -17,7 +16,8 @@ policies: [{name: plain, limit: 9}, {name: own, limit: 9, scope: local}, {name: 
 shaping: [{name: plain, routes: [a], download: 1MiB}, {name: own, routes: [b], download: 1MiB, scope: local}]
 `
 	for more, want := range map[string]string{
-		"":                       "local local local, local local, false false false",
+		"":                       "cluster local local, cluster local, false true false",
+		"default_scope: local":   "local local local, local local, false false false",
 		"default_scope: cluster": "cluster local local, cluster local, false true false",
 		"default_scope: cluster\nbackpressure: {concurrency: {algorithm: gradient}}": "cluster local local, cluster local, true true false",
 		"default_scope: cluster\nbackpressure: {concurrency: {scope: local}}":        "cluster local local, cluster local, false false false",
@@ -34,22 +34,64 @@ shaping: [{name: plain, routes: [a], download: 1MiB}, {name: own, routes: [b], d
 	}
 }
 
-func TestShapingRuleSharedByDefaultGetsNoWarning(t *testing.T) {
-	const file = `
-listeners: [{name: web, address: ":8000"}]
-cluster: {enabled: true, bind: "127.0.0.1:7946"}
-pools: [{name: api, demo: {}}]
-routes: [{name: api, pool: api}]
-shaping: [{name: files, download: 1MiB}]
-default_scope: `
-	for scope, want := range map[string]bool{"local": true, "cluster": false} {
-		c, err := Parse("weir.yaml", []byte(file+scope), nil)
+const (
+	networkCluster = "cluster: {enabled: true, bind: ':7946', key: 'MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY='}\n"
+	unscopedLimits = `
+pools:
+  - {name: remote, endpoints: [{address: "10.0.0.9:80"}], connections: {max: 8}}
+  - {name: sidecar, endpoints: [{address: "127.0.0.1:80"}, {address: "unix:/run/a.sock"}], connections: {max: 8}}
+routes: [{name: a, match: {path: /a}, pool: remote}, {name: b, pool: sidecar}]
+policies:
+  - {name: plain, limit: 9}
+  - {name: child, parent: plain, dimensions: [ip]}
+  - {name: named, limit: 9, scope: cluster}
+  - {name: unused, limit: 9, mode: "off"}
+shaping: [{name: files, routes: [a], download: 1MiB}]
+`
+)
+
+func TestUnscopedLimitsNeedNoWarning(t *testing.T) {
+	warnsNot(t, networkCluster+unscopedLimits)
+	warnsNot(t, networkCluster+unscopedLimits+"default_scope: local")
+	warnsNot(t, networkCluster+unscopedLimits+"backpressure: {concurrency: {algorithm: gradient}}")
+}
+
+func TestSidecarKeepsItsOwnPermits(t *testing.T) {
+	for file, want := range map[string]bool{
+		networkCluster: false,
+		networkCluster + "default_scope: cluster":                             true,
+		networkCluster + "backpressure: {concurrency: {scope: cluster}}":      true,
+		networkCluster + "backpressure: {concurrency: {algorithm: gradient}}": false,
+		"cluster: {enabled: true}":                                            true,
+	} {
+		c := mustParse(t, unscopedLimits+file)
+		if got := c.SharesPermits(&c.Pools[1]); got != want || !c.SharesPermits(&c.Pools[0]) {
+			t.Errorf("with %s, the sidecar's permits are shared: %t, want %t; the other pool's: %t",
+				file, got, want, c.SharesPermits(&c.Pools[0]))
+		}
+	}
+}
+
+func TestNewlyShared(t *testing.T) {
+	for file, want := range map[string]string{
+		networkCluster: "policy plain, policy child, policy stored, shaping rule files, permits of the pool remote",
+		networkCluster + "default_scope: cluster": "policy stored",
+		networkCluster + "default_scope: local":   "",
+		"":                                        "",
+	} {
+		c, err := mustParse(t, unscopedLimits+file).With([]Extra{{Name: "stored", Text: []byte("{limit: 1}")}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		warnings := fmt.Sprint(c.Warnings(time.Now()))
-		if got := strings.Contains(warnings, "full bandwidth"); got != want {
-			t.Errorf("default_scope: %s warns: got %v, want %v: %s", scope, got, want, warnings)
+		if got := strings.Join(c.NewlyShared(), ", "); got != want {
+			t.Errorf("with %q, got %q, want %q", file, got, want)
 		}
 	}
+}
+
+func TestRemoteJoinNeedsAReachableAddress(t *testing.T) {
+	const cluster = "cluster: {enabled: true, key: 'MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=', join: ['gw-2:7946'], "
+	refusesUntil(t, openRoute+cluster+"@}", "cannot reach 127.0.0.1:7946", `bind: ":7946"`)
+	warnsNot(t, openRoute+cluster+"advertise: 10.0.0.1}")
+	warnsNot(t, openRoute+"cluster: {enabled: true, join: ['localhost:7947', 127.0.0.2]}")
 }

@@ -37,6 +37,9 @@ func (c *Config) Hash() string {
 // its hash, and a fleet reports no difference during an upgrade.
 func (c *Config) withFormerDefaults() *Config {
 	former := *c
+	if former.DefaultScope == "local" {
+		former.DefaultScope = ""
+	}
 	former.Listeners = slices.Clone(c.Listeners)
 	for i := range former.Listeners {
 		l := &former.Listeners[i]

@@ -182,8 +182,11 @@ func (b *policySet) take(i int) {
 			drop()
 		}
 	}
-	// A stored policy has its scope in its text, so that it doesn't change with the file.
-	unless(!b.known.sharesByDefault || p.Parent != "" || p.api, "scope", func() { p.Scope = "cluster" })
+	isTooLargeToShare := p.api && p.Limit.Units > maxShared // A stored policy must stay active.
+	unless(!b.known.sharesByDefault || p.Parent != "" || isTooLargeToShare, "scope", func() {
+		p.Scope = "cluster"
+		p.hasDefaultScope = true
+	})
 	unless(p.Distinct == "" || p.hasWindows(), "algorithm", func() { p.Algorithm = "sliding_window" })
 	unless(p.Distinct == "" || p.Cost == "0" && p.Settle != "", "cost", func() { p.Cost = usual.Cost })
 	unless(p.Algorithm != "concurrency", "reset_when", func() { p.ResetWhen = usual.ResetWhen })
@@ -236,6 +239,7 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 			v.Field(f.index).Set(from.Field(f.index))
 		}
 	}
+	p.hasDefaultScope = parent.hasDefaultScope && !t.has("scope")
 	if p.Depth = parent.Depth + 1; p.Depth > maxDepth {
 		t.broken = true
 		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, maxDepth)

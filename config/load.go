@@ -126,6 +126,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) *checker {
 	k.known.prices = c.findTokenPrices()
 	k.readOTelEnvironment()
 	k.findFiles()
+	k.defaultScope()
 	k.defaultPayer()
 	k.implyDescriptor()
 	k.checkDimensions()

@@ -24,7 +24,7 @@ type Config struct {
 	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"authentication settings shared by all routes: JWT issuers and the limit on failed attempts"`
 	Pools           []Pool        `yaml:"pools" doc:"groups of endpoints that serve requests"`
 	Routes          []Route       `yaml:"routes" doc:"routing rules; the first match in file order wins"`
-	DefaultScope    string        `yaml:"default_scope" default:"local" enum:"local,cluster" sparse:"view" doc:"scope of the policies and shaping rules that name none. With 'cluster', the gateways also share the permits of each pool that sets connections.max or has an adaptive concurrency limit. A policy that you create through the API keeps the scope that it was created with"`
+	DefaultScope    string        `yaml:"default_scope" enum:"local,cluster" sparse:"view" doc:"scope of the policies and shaping rules that name none, including stored policies. With 'cluster', the gateways also share the permits of each pool that sets connections.max or has an adaptive concurrency limit. Default: 'cluster' if cluster.enabled is set, and otherwise 'local'"`
 	Policies        []Policy      `yaml:"policies" doc:"rate limits, quotas and concurrency limits"`
 	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with 'decide: rls'"`
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`

@@ -56,7 +56,10 @@ type Policy struct {
 	statesPrepaid bool   // Its text has the key prepaid, whether true or false.
 	differs       uint64 // a bit for each sparse key whose value is not its parent's
 	warning       string // about its scope
-	reading       *byte  // shared by copies; see Same
+
+	hasDefaultScope bool // whether it is shared because of default_scope
+
+	reading *byte // shared by copies; see Same
 
 	byDescriptor bool
 

@@ -147,19 +147,19 @@ func (c *Config) SharesPermits(p *Pool) bool {
 
 // permitScope returns the scope of p's permits, or "" if no key gives one.
 func (c *Config) permitScope(p *Pool) string {
-	b := c.Backpressure
-	switch {
-	case p.Connections.Scope != "":
-		return p.Connections.Scope
-	case b != nil && b.Concurrency.Scope != "":
-		return b.Concurrency.Scope
-	}
-	// The default connections.max says nothing about the servers' size, so sharing it would only cost round trips.
-	hasLimit := !p.IsDefault("connections.max") || (b != nil && b.Concurrency.Algorithm != "fixed")
-	if hasLimit && c.DefaultScope == "cluster" {
+	written := c.writtenPermitScope(p)
+	if written == "" && c.sharesPermitsByDefault(p) {
 		return "cluster"
 	}
-	return ""
+	return written
+}
+
+// writtenPermitScope returns the scope that the pool or the backpressure section gives to p's permits, or "".
+func (c *Config) writtenPermitScope(p *Pool) string {
+	if p.Connections.Scope == "" && c.Backpressure != nil {
+		return c.Backpressure.Concurrency.Scope
+	}
+	return p.Connections.Scope
 }
 
 // pressureDefaults returns what backpressure is that gives nothing.

@@ -35,7 +35,6 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 		warn("headers.legacy_reset", "X-RateLimit-Reset is not sent, so this setting has no effect; add `legacy: true`")
 	}
 	c.warnOfOmissions(c.oncePerPlace(warn))
-	c.warnOfLoopbackCluster(warn)
 	c.warnOfNginxHabits(c.oncePerPlace(warn))
 	c.warnOfLiterals(c.oncePerPlace(warn))
 	c.warnOfIgnoredWeights(warn)

@@ -8,11 +8,7 @@ import (
 
 // TestAdviceEndsItsWarning replaces the mistake in each file by the remedies, which the one warning must name.
 func TestAdviceEndsItsWarning(t *testing.T) {
-	const (
-		pool    = "pools: [{name: p, demo: {}}]\n"
-		cluster = "cluster: {enabled: true}\n" + openRoute
-		key     = "c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q="
-	)
+	const pool = "pools: [{name: p, demo: {}}]\n"
 	route := func(keys string) string { return pool + "routes: [{name: a, pool: p, " + keys + "}]" }
 	f := func(file, mistake string, remedies ...string) {
 		t.Helper()
@@ -27,18 +23,6 @@ func TestAdviceEndsItsWarning(t *testing.T) {
 			warnsNot(t, strings.Replace(file, "@", remedy, 1))
 		}
 	}
-	for _, file := range []string{
-		"policies: [{name: a, limit: 9, @}, {name: child, parent: a, dimensions: [ip], limit: 5}]",
-		"policies: [{name: a, limit: 9, algorithm: concurrency, @}]",
-		"pools: [{name: p, demo: {}, connections: {max: 8, @}}]",
-		"shaping: [{name: s, download: 1MiB, @}]",
-	} {
-		f(cluster+file, "", "scope: cluster", "scope: local")
-		warnsNot(t, openRoute+strings.Replace(file, "@", "", 1))
-	}
-	f(openRoute+"cluster: {enabled: true, key: '"+key+"', join: ['gw-2:7946'], @}", "", `bind: ":7946"`)
-	warnsNot(t, openRoute+"cluster: {enabled: true, join: ['localhost:7947', 127.0.0.2]}")
-
 	for _, file := range []string{
 		route("cache: {ttl: 1m, @}"),
 		route("compress: {algorithms: [gzip], @}"),

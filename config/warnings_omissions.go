@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -22,32 +21,6 @@ func (k *checker) noteOmissions() {
 			c.source.omissions[path] = effectWhileOff(n) + "; add `enabled: true`, or `enabled: false` if that is intended"
 		}
 	})
-	if !c.Cluster.Enabled {
-		return
-	}
-	for i := range c.Shaping {
-		if c.Shaping[i].Scope == "cluster" { // It may come from default_scope.
-			continue
-		}
-		k.noteOmission(fmt.Sprintf("shaping[%d]", i), "scope",
-			"each gateway in the cluster grants the full bandwidth; set `scope: cluster` to share it, or `scope: local` if that is intended")
-	}
-	isAdaptive := c.Backpressure != nil && c.Backpressure.Concurrency.Algorithm != "fixed" // That has a warning of its own.
-	if isAdaptive {
-		return
-	}
-	for i := range c.Pools {
-		if p := &c.Pools[i]; !p.IsDefault("connections.max") && c.permitScope(p) == "" {
-			k.noteOmission(fmt.Sprintf("pools[%d].connections", i), "scope",
-				"each gateway in the cluster allows `max` requests; set `scope: cluster` to share that limit, or `scope: local` if that is intended")
-		}
-	}
-}
-
-func (k *checker) noteOmission(section, key, message string) {
-	if n, given := yamltree.Locate(k.root, section+"."+key); !given || yamltree.IsNull(n) {
-		k.c.source.omissions[section] = message
-	}
 }
 
 // lacksEnabled reports whether a section has settings in the file or is {}, but is off by default.

@@ -31,19 +31,12 @@ func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any))
 	if b != nil && b.Concurrency.Scope == "cluster" && !c.Cluster.Enabled {
 		warn("backpressure.concurrency.scope", noCluster)
 	}
-	adaptive := b != nil && b.Concurrency.Algorithm != "fixed"
-	unscoped := slices.ContainsFunc(c.Pools, func(p Pool) bool { return c.permitScope(&p) == "" })
-	if adaptive && unscoped && c.Cluster.Enabled {
-		warn("backpressure.concurrency", "each gateway in the cluster computes its own limit, and together they "+
-			"overload the servers; set `scope: cluster` for one limit, or `scope: local` if each gateway has its "+
-			"own servers")
-	}
 	for i := range c.Pools {
 		p := &c.Pools[i]
 		switch {
 		case p.Connections.Scope == "cluster" && !c.Cluster.Enabled:
 			warn(fmt.Sprintf("pools[%d].connections.scope", i), noCluster)
-		case p.Connections.Scope == "" && c.SharesPermits(p) && p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind):
+		case p.Connections.Scope == "" && c.SharesPermits(p) && c.isSidecar(p):
 			warn(fmt.Sprintf("pools[%d]", i), "the pool %s is on loopback, so each gateway probably has its own server, "+
 				"but all gateways share one concurrency limit; set `connections: {scope: local}`, or set `scope` to `cluster` "+
 				"if the gateways share one server", p.Name)

@@ -16,7 +16,7 @@ func TestWarningsOfPressure(t *testing.T) {
 		scoped  = "pools: [{name: api, endpoints: [{address: '127.0.0.1:80'}], connections: {scope: local}}]\n"
 	)
 	for text, want := range map[string]string{
-		cluster + remote + "backpressure: {concurrency: {algorithm: gradient}}":                  "each gateway in the cluster computes its own limit",
+		cluster + remote + "backpressure: {concurrency: {algorithm: gradient}}":                  "",
 		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: local}}":    "",
 		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: cluster}}":  "",
 		cluster + remote + "backpressure: {concurrency: {algorithm: fixed}}":                     "",

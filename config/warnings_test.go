@@ -74,17 +74,16 @@ func TestWarningsOfScopes(t *testing.T) {
 		fleet = "cluster: {enabled: true}\n"
 		quota = "limit: 1, algorithm: quota, window: day"
 		alone = "clustering is not enabled, so the limit applies to this gateway only"
-		whole = "each gateway in the cluster grants the full quota"
 	)
 	for _, c := range []struct{ cluster, keys, want string }{
 		{"", "limit: 1, scope: cluster", alone},
 		{"", "limit: 1, scope: cluster, mode: 'off'", ""},
 		{"", quota, ""},
-		{fleet, quota, whole},
-		{fleet, quota + ", parent: rate", whole},
+		{fleet, quota, ""},
+		{fleet, quota + ", parent: rate", ""},
 		{fleet, quota + ", scope: local", ""},
 		{fleet, quota + ", scope: cluster", ""},
-		{fleet, "limit: 1", "each gateway in the cluster grants the full limit"},
+		{fleet, "limit: 1", ""},
 		{fleet, "limit: 1, parent: rate", ""},
 	} {
 		file := base + c.cluster + "policies:\n- {name: rate, limit: 1, scope: local}\n"

@@ -89,26 +89,25 @@ func TestStatusesOutlastAPostThatOmitsThem(t *testing.T) {
 	expect(start(t, onePool), threshold, "")
 }
 
-func TestStoredPolicyKeepsItsScope(t *testing.T) {
-	const shared = "default_scope: cluster\n"
-	expect := func(n *node, name, text, want string) {
-		t.Helper()
-		n.do(func(d *Draft) error { return d.Put(Policy, name, []byte(text)) })
-		for _, at := range []*node{n, n.peer(plain), n.peer(shared)} {
-			if got := policyNamed(at.Conf, name).Scope; got != want {
-				t.Errorf("%s as %s has the scope %s, want %s", name, text, got, want)
-			}
+func TestStoredPolicyWithoutAScopeFollowsTheFile(t *testing.T) {
+	const cluster = "cluster: {enabled: true}\n"
+	n := start(t, cluster)
+	for name, text := range map[string]string{"plain": "limit: 1", "own": "{limit: 1, scope: local}", "huge": "limit: 1000000000000000"} {
+		n.do(put(name, text))
+	}
+	n.do(put("child", "parent: plain"))
+	for file, want := range map[string]string{
+		cluster:                            "cluster cluster local local",
+		cluster + "default_scope: local\n": "local local local local",
+		plain:                              "local local local local",
+	} {
+		var scopes []string
+		for _, name := range []string{"plain", "child", "own", "huge"} {
+			scopes = append(scopes, policyNamed(n.peer(file).Conf, name).Scope)
+		}
+		if got := strings.Join(scopes, " "); got != want {
+			t.Errorf("under %q, the scopes are %s, want %s", file, got, want)
 		}
 	}
-	n := start(t, plain)
-	expect(n, "old", "limit: 1", "local")
-	n = n.peer(shared)
-	expect(n, "old", "limit: 2", "local")
-	expect(n, "new", "limit: 1", "cluster")
-	expect(n, "new", "limit: 2", "cluster")
-	expect(n, "child", "parent: new", "cluster")
-	expect(n, "new", "{limit: 2, scope: local}", "local")
-	expect(n, "new", "limit: 3", "local")
-	expect(n, "child", "parent: new", "local")
 	n.refuses(func(d *Draft) error { return d.Put(Policy, "bad", []byte("limit: 1\n\nwindow: x")) }, ":3:9")
 }

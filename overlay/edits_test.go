@@ -136,7 +136,7 @@ func TestSpellingOutTheScopeEndsItsWarning(t *testing.T) {
 		{"", "unchanged", "1"},
 		{", scope: local", "changed", "0"},
 	} {
-		p := n.do(put("q", "{limit: 1, algorithm: quota, window: day"+step.scope+"}"))
+		p := n.do(put("q", "{limit: 1000000000000000, algorithm: quota, window: day"+step.scope+"}"))
 		equal(t, p.Items[0].Result, step.result)
 		equal(t, len(p.Warnings), step.warnings)
 		equal(t, len(n.Conf.StoredWarnings()), step.warnings)

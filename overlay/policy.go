@@ -65,39 +65,17 @@ func applyPolicies(l *Layer, conf *config.Config, changed texts) (_ *config.Conf
 	return conf, nil
 }
 
-// completePolicy adds the scope that a policy omits. It also drops the field adaptive, which older clients read and send back.
-func completePolicy(l *Layer, name string, text []byte) []byte {
+// completePolicy drops the field adaptive, which older clients read and send back.
+func completePolicy(_ *Layer, _ string, text []byte) []byte {
 	var keys map[string]json.RawMessage
-	if canonical, err := config.Canonical(text); err != nil || json.Unmarshal(canonical, &keys) != nil || keys == nil {
+	if canonical, err := config.Canonical(text); err != nil || json.Unmarshal(canonical, &keys) != nil {
 		return nil // Applying the text reports its errors.
 	}
-	isEchoed := bytes.Contains(keys["adaptive"], []byte(`"factor"`))
-	if isEchoed {
-		delete(keys, "adaptive")
-	}
-	if scope := omittedScope(l, name, keys); scope != "" {
-		keys["scope"], _ = json.Marshal(scope) // Strings always encode.
-	} else if !isEchoed {
+	if !bytes.Contains(keys["adaptive"], []byte(`"factor"`)) {
 		return nil
 	}
+	delete(keys, "adaptive")
 	return compact(keys)
-}
-
-// omittedScope returns the scope for a policy that names none, under default_scope: cluster. A new policy gets that default,
-// and any other keeps its scope. It returns "" for a child, and for a policy that was stored without a scope and stays local.
-func omittedScope(l *Layer, name string, keys map[string]json.RawMessage) string {
-	if l.Base.DefaultScope != "cluster" || isSet(keys["scope"]) || isSet(keys["parent"]) || name == "" {
-		return ""
-	}
-	scope := l.Base.DefaultScope
-	if key := Policy.key(name); l.stored(key).Value != "" {
-		was := l.written(key)
-		scope, _ = was["scope"].(string)
-		if child := policyNamed(l.Conf, name); child != nil && child.Parent != "" {
-			scope = child.Scope
-		}
-	}
-	return scope
 }
 
 func isSet(value json.RawMessage) bool {

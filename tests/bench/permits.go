@@ -162,7 +162,7 @@ func (r *rig) permitsLeg(ctx context.Context, binary, backpressure string) (*per
 		return nil, err
 	}
 	clustered := func(port int) string {
-		return fmt.Sprintf("backpressure: {signals: {cpu: \"off\"}, %s}\ncluster: {enabled: true, bind: %q, join: [%q]}\n",
+		return fmt.Sprintf("backpressure: {signals: {cpu: \"off\"}, %s}\ndefault_scope: local\ncluster: {enabled: true, bind: %q, join: [%q]}\n",
 			backpressure, local(port), local(ports[0]))
 	}
 	if l.partner, err = r.permitsGateway(ctx, binary, "coordinator", clustered(ports[0])); err != nil {

@@ -100,7 +100,7 @@ config:
 			lacks:  []string{"65532"},
 		},
 		"the demonstration shares its permits": {has: []string{"concurrency:\n        scope: cluster"}},
-		"a limit without a scope keeps its meaning": {
+		"the chart adds no scope": {
 			values: "config: {backpressure: {concurrency: {algorithm: gradient}, signals: {endpoints: off}}, " + route + "}",
 			has:    []string{`endpoints: "off"`},
 			lacks:  []string{"scope:"},

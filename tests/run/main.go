@@ -36,7 +36,7 @@ const (
 
 	// These tests, at their full size, are the fleet suite. The blackbox suite has the fleet's other mechanisms.
 	fleetTests = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease|` +
-		`AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
+		`LongUpgradeSharesUnscopedLimits|AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`
 )
 

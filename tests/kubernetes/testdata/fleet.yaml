@@ -10,5 +10,5 @@ config:
     - {name: small, match: {path: /small}, pool: orders}
     - {name: large, match: {path: /large}, pool: orders}
   policies:
-    - {name: small, routes: [small], algorithm: quota, dimensions: [tenant], limit: 500, window: month, scope: cluster}
-    - {name: large, routes: [large], algorithm: quota, dimensions: [tenant], limit: 1000000, window: month, scope: cluster}
+    - {name: small, routes: [small], algorithm: quota, dimensions: [tenant], limit: 500, window: month}
+    - {name: large, routes: [large], algorithm: quota, dimensions: [tenant], limit: 1000000, window: month}

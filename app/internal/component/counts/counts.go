@@ -103,6 +103,9 @@ func (k *Keeper) Start(ctx context.Context) error {
 	for _, warning := range resetsSince(earlier, active, k.from.Gateway.Snapshot().Conf) {
 		k.process.Log.Warn("the configuration has changed since the last run", "warning", warning)
 	}
+	if k.outlines.saved.Release == "" {
+		logChangedDefaults(ctx, k.process.Log, k.from.Gateway.Snapshot().Conf, k.from.Identity.wasUsed)
+	}
 	k.started.Store(true)
 	return nil
 }

@@ -24,6 +24,7 @@ type Identity struct {
 	Secret     [16]byte // keys the gateway's hashes
 	hadCounts  bool     // the directory had a quota.db at the start
 	formerName string   // of the gateway that used the directory last, if known
+	wasUsed    bool     // whether the directory had any file at the start
 	secretLost bool     // the directory has a quota.db and no secret
 }
 
@@ -39,8 +40,13 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 	required := HasQuota(conf)
 	var kept Identity
 	var readErr error
+	read := func() {
+		files, _ := os.ReadDir(dir) // A missing directory has none.
+		kept, readErr = readIdentity(dir, fresh, required)
+		kept.wasUsed = len(files) > 0
+	}
 	err := fmt.Errorf("reading the gateway's secret: %s is not responding", dir)
-	if component.Within(diskTimeout, func() { kept, readErr = readIdentity(dir, fresh, required) }) {
+	if component.Within(diskTimeout, read) {
 		err = readErr
 	}
 	switch {

@@ -11,6 +11,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/quota"
+	"weir/internal/base/release"
 	"weir/internal/files/statefile"
 )
 
@@ -19,6 +20,7 @@ const outlinesFile = "counted-policies.json"
 // outlines is the content of outlinesFile.
 type outlines struct {
 	Policies []quota.Outline `json:"policies"`
+	Release  string          `json:"release,omitempty"` // version that wrote the file; empty before 0.10.0
 }
 
 // outlineFile tells the next start which policies had counts. It serves only for warnings, so its errors are ignored.
@@ -55,7 +57,7 @@ func (f *outlineFile) save() {
 		if conf == f.conf {
 			return
 		}
-		file := outlines{Policies: f.gateway.Policies.Outlines()}
+		file := outlines{Policies: f.gateway.Policies.Outlines(), Release: release.Version}
 		content, _ := json.Marshal(file) // Strings and numbers always marshal.
 		if reflect.DeepEqual(file, f.saved) || statefile.Replace(filepath.Join(f.dir, outlinesFile), content) == nil {
 			f.conf = conf

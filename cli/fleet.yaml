@@ -6,7 +6,6 @@ cluster:
   join: ["10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"]
   key: "${WEIR_CLUSTER_KEY}"        # from weir keygen; the same on all hosts
 control: {members: [gw-1, gw-2, gw-3]}   # node names; a change through the API reaches all
-default_scope: cluster              # the gateways share each limit, and each pool's max
 dimensions: [{name: user_id, from: "header:x-user-id"}, {name: api_key, from: "header:x-api-key", secret: true}]
 pools:
   - name: api

@@ -12,7 +12,7 @@ func customers(s *stage) {
 	gateways, _ := s.startFleet(`
 pools: [{name: api, endpoints: [{address: "%s"}]}]
 routes: [{name: api, pool: api, auth: {require: [key]}}]
-policies: [{name: monthly, dimensions: [customer], algorithm: quota, limit: 100, window: month, scope: cluster}]
+policies: [{name: monthly, dimensions: [customer], algorithm: quota, limit: 100, window: month}]
 plans:
   - {name: free}
   - {name: gold, limits: {monthly: {limit: 300}}, fee: {amount: 49, currency: EUR}}`, s.serve(0).address)

@@ -8,7 +8,7 @@ routes:
   - {name: shared, pool: api}
 policies:
   - {name: separate, routes: [separate], dimensions: [user], limit: 60, window: 1s, burst: 30, scope: local}
-  - {name: shared, routes: [shared], dimensions: [user], limit: 60, window: 1s, burst: 30, scope: cluster}`,
+  - {name: shared, routes: [shared], dimensions: [user], limit: 60, window: 1s, burst: 30}`,
 		s.serve(0).address)
 	s.plot(300, nil)
 
@@ -16,7 +16,7 @@ policies:
 	r := s.send(3, load{URLs: urls("separate", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 3*60, 3*30)
 
-	s.say("With `scope: cluster`, the gateways enforce one limit together, without a database.")
+	s.say("In a cluster, the gateways enforce one limit together, without a database.")
 	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 60, 30)
 

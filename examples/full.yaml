@@ -628,7 +628,7 @@ policies:                       # limits; a request is charged to every policy t
 #    min: 8                     # minimum concurrency limit; omit it to let the limit fit a smaller server. Ignored by fixed
 #    max: 4096                  # maximum concurrency limit; if omitted, only connections.max applies. Ignored by fixed
 #    initial: auto              # a pool starts under this limit, which doubles while it is reached and responses are prompt; auto starts without one. Ignored by fixed
-#    scope: cluster             # local (default): each gateway has its own permits and queue. cluster: all gateways share one concurrency limit and one queue for each pool. A pool's connections.scope overrides it
+#    scope: cluster             # local: each gateway has its own permits and queue. cluster: all gateways share one concurrency limit and one queue for each pool. A pool's connections.scope overrides it
 #  queue:                       # where requests wait for a pool: by priority, and fairly within each priority
 #    by: tenant                 # a dimension whose values each get a fair share; if empty, all requests share one queue
 #    share: requests            # how fairness between tenants is measured: requests counts their requests, and time counts how long their requests hold permits
@@ -703,8 +703,8 @@ compress:                       # memory shared by all routes with compress: {en
 #        scopes: [orders:read]  # scopes granted to the API key, which routes can require
 #        expires: 2028-01-01    # default: never
 
-#default_scope: cluster         # for policies and shaping rules that name no scope, and pools with connections.max or an adaptive concurrency limit
-cluster:                        # lets gateways share limits that have scope: cluster
+#default_scope: local           # cluster is the default in a cluster. It is for policies and shaping rules that name no scope, and pools with connections.max or an adaptive concurrency limit
+cluster:                        # lets gateways share their limits
   enabled: false
   name: weir                    # cluster name; gateways with a different name cannot join. Changing it requires a restart
   bind: 127.0.0.1:7946          # IP:port for TCP and UDP. A non-loopback address requires a key

@@ -26,7 +26,6 @@ cluster:
   enabled: true
   bind: "127.0.0.1:${WEIR_CLUSTER_PORT:-7941}"
   join: ["127.0.0.1:7941", "127.0.0.1:7942", "127.0.0.1:7943"]
-default_scope: cluster
 
 # They agree by Raft, so a change through the API of one applies to all three.
 control: {members: [gateway-1, gateway-2, gateway-3]}

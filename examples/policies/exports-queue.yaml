@@ -1,7 +1,6 @@
 # Ten exports a second per tenant, evenly spaced. An early request waits if its turn comes within 2 s.
 name: exports-queue
 dimensions: [tenant]
-scope: cluster
 algorithm: leaky_bucket
 limit: 10
 window: 1s

@@ -1,7 +1,6 @@
 # 600 writes a minute per address. Shadow mode only counts the requests that it would refuse.
 name: ip-writes
 dimensions: [ip]
-scope: cluster
 algorithm: fixed_window
 limit: 600
 window: 1m

@@ -1,7 +1,6 @@
 # About 1,000 searches a second in total: fewer while the server is slow or failing, more while it is healthy.
 name: search-adaptive
 dimensions: []
-scope: cluster
 algorithm: adaptive
 limit: 1000
 window: 1s

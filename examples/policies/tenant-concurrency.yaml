@@ -2,6 +2,5 @@
 name: tenant-concurrency
 dimensions: [tenant]
 when: tenant != ""
-scope: cluster
 algorithm: concurrency
 limit: 100

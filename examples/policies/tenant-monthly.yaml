@@ -2,7 +2,6 @@
 name: tenant-monthly
 dimensions: [tenant]
 when: tenant != ""
-scope: cluster
 algorithm: quota
 limit: 1000000
 window: month

@@ -2,7 +2,6 @@
 name: tenant-plan
 dimensions: [tenant]
 when: tenant != ""
-scope: cluster
 algorithm: token_bucket
 limit: 500
 window: 1s

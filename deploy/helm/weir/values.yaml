@@ -11,7 +11,7 @@ replicas: 3 # with PostgreSQL, set to null to use an autoscaler
 
 # weir's configuration (docs/config.md). The chart adds what a fleet needs, and a listener "http" on :8000 unless you list
 # your own. While this is empty, the gateways run a demo: an echo server behind a shared limit of 100 requests a minute.
-# Set default_scope: cluster so that the gateways share each limit, and the permits of each pool that has connections.max.
+# The gateways share each limit, and the permits of each pool that has connections.max.
 config: {}
 
 # If true, a config change triggers a rolling restart, so `helm upgrade --wait` fails if the config is invalid.

@@ -78,7 +78,7 @@ usage:
 pools: [{name: echo, demo: {}}]
 routes: [{name: echo, pool: echo}]
 backpressure: {concurrency: {scope: cluster}}
-policies: [{name: demo, algorithm: sliding_window, dimensions: [route], limit: 100, window: 1m, scope: cluster}]
+policies: [{name: demo, algorithm: sliding_window, dimensions: [route], limit: 100, window: 1m}]
 {{- end -}}
 
 {{/* Helm reads YAML 1.1, where the key "on" is true and the value "off" is false. This puts weir's words back, in place. */}}

@@ -257,7 +257,11 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		a.admin,
 		certificates, // last, because new certificates can't be undone
 	}
-	a.admin.SetRoutes(a.components.Routes())
+	routes := a.components.Routes()
+	for i, route := range routes {
+		routes[i] = route.WithReachCheck(a.config.CheckReach)
+	}
+	a.admin.SetRoutes(routes)
 	if from.secret != nil {
 		from.useLog(log)
 		a.admin.SetReport(from.secret.Report)

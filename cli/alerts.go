@@ -136,7 +136,7 @@ func silenceCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	c.Flags().StringVar(&request.For, "for", "1h", "how long the silence lasts, such as 30m or 7d")
 	return c
 }
@@ -154,6 +154,6 @@ func unsilenceCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }

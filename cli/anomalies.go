@@ -106,7 +106,7 @@ func annotateCommand[In any](use, short string, e api.Endpoint[In, api.None], re
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }
 
@@ -133,7 +133,7 @@ func planEventCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	c.Flags().Func("from", "local start `time` of the event, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
 	c.Flags().Func("until", "local end `time` of the event", setLocalTime(&event.Until))
 	c.Flags().Var(durationFlag(&length, 0), "for", "duration of the event")

@@ -159,7 +159,7 @@ func apiKeysCreateCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&key.Customer, "customer", "", "the customer that the key belongs to")
 	c.Flags().StringVar(&key.Name, "name", "", "label to distinguish this key from the customer's other keys")
@@ -195,7 +195,7 @@ func apiKeysRevokeCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	ownerFlag(c, &how.Customer)
 	return c
 }
@@ -226,7 +226,7 @@ func apiKeysRotateCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	jsonFlag(c, &asJSON)
 	ownerFlag(c, &how.Customer)
 	c.Flags().StringVar(&how.Overlap, "overlap", "", "how long the old key stays valid, as a duration or an expiry time; 0 revokes it immediately (default 24h)")
@@ -295,7 +295,7 @@ applies only the changes you select with --update, --extend and --revoke-missing
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&table.Plan, "plan", "", "plan for new customers whose rows don't specify one")
 	c.Flags().StringArrayVar(&table.Columns, "column", nil, "assign a role to a column, as HEADING=ROLE or NUMBER=ROLE; repeatable")

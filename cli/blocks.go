@@ -69,7 +69,7 @@ Without --for or --until, the block lasts until you run weir unblock. Repeating 
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&request.For, "for", "", "how long the block lasts, such as 30m or 7d")
 	c.Flags().Func("until", "local `time` when the block expires, such as 2027-02-01 or '2027-02-01 18:00'", setLocalTime(&request.Until))
@@ -104,7 +104,7 @@ func unblockCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }
 

@@ -162,7 +162,7 @@ func undoCommand(e api.Endpoint[api.Undo, *overlay.Result], c *cobra.Command) *c
 		return nil
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, dryRunUsage)
 	c.Flags().BoolVar(&undo.ReviveKeys, "revive-keys", false, "reactivate API keys that were revoked, rotated out or removed")
 	if c.Name() == "restore" {

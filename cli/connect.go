@@ -25,6 +25,7 @@ const defaultAdmin = "127.0.0.1:8080"
 type accessFlags struct {
 	token     string
 	note      string // goes with every write
+	local     bool   // changes are meant for each addressed gateway only
 	tls       outbound.TLSOptions
 	tlsPrefix string // of the TLS flags' names, in a command that uses the plain names for something else
 
@@ -50,6 +51,12 @@ func (f *accessFlags) addTLS(c *cobra.Command) {
 
 func (f *accessFlags) addNote(c *cobra.Command) {
 	c.Flags().StringVar(&f.note, "note", "", "reason for the change, shown by weir changes")
+}
+
+// addChange adds the flags of a command that changes stored state.
+func (f *accessFlags) addChange(c *cobra.Command) {
+	f.addNote(c)
+	c.Flags().BoolVar(&f.local, "local", false, "change only this gateway, in a cluster that has no shared control store")
 }
 
 // tlsOptions returns the TLS flags, with variables in place of those that are not given.
@@ -99,7 +106,7 @@ func (f *apiFlags) connect() (*api.Client, error) {
 	if err != nil || strings.ContainsAny(token, "\r\n") {
 		return nil, errors.New("the admin token must be one line of text: check --token or WEIR_TOKEN, and make sure the token file is saved as UTF-8")
 	}
-	client := &api.Client{Address: f.admin, Token: token, Note: f.note}
+	client := &api.Client{Address: f.admin, Token: token, Note: f.note, Local: f.local}
 	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) && !strings.HasPrefix(client.URL(), "http://") {
 		conf, err := outbound.TLSConfig(options)
 		if err != nil {

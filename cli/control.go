@@ -171,7 +171,7 @@ Key revocations and rotations, and customer suspensions and deletions, are prese
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy of the control store even if another gateway has newer changes")
 	return c
 }

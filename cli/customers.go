@@ -204,7 +204,7 @@ type customerWrite struct {
 
 func (w *customerWrite) add(c *cobra.Command) {
 	w.gw.add(c)
-	w.gw.addNote(c)
+	w.gw.addChange(c)
 	jsonFlag(c, &w.asJSON)
 }
 
@@ -411,6 +411,6 @@ Requests that authenticate as this customer with a JWT, certificate or password 
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }

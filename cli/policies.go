@@ -20,7 +20,8 @@ func policiesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "policies", Short: "Show and change the policies of running gateways",
 		Long: `Show and change the policies of running gateways. Policies from the configuration file can only be changed there.
-One address is enough for gateways that share a control store. Repeat --admin to reach other gateways.`,
+One address is enough for gateways that share a control store. Repeat --admin to reach other gateways.
+In a cluster without a shared control store, a change also needs --local.`,
 		Example: `  weir policies ls
   weir policies apply -f policies/`,
 		Args: args(unknownCommand),
@@ -166,7 +167,7 @@ If a policy can't be deleted, the others are still deleted and the exit code is 
 					if err == nil {
 						made[name] = append(made[name], revision{gw, reply.Revision()})
 					} else if reply.Status != http.StatusNotFound || !slices.ContainsFunc(made[name], shared) {
-						return reply.Status == http.StatusConflict, err
+						return reply.Status == http.StatusConflict && !api.IsWrongReach(err), err
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "%s%-10s %s\n", prefix, "deleted", name)
 					return false, nil
@@ -175,6 +176,6 @@ If a policy can't be deleted, the others are still deleted and the exit code is 
 		},
 	}
 	fleet.add(c)
-	fleet.addNote(c)
+	fleet.addChange(c)
 	return c
 }

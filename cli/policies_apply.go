@@ -49,7 +49,7 @@ Gateways that share a control store receive the change once. Older gateways with
 		},
 	}
 	fleet.add(c)
-	fleet.addNote(c)
+	fleet.addChange(c)
 	c.Flags().StringArrayVarP(&paths, "file", "f", nil, "policy file or directory (- for standard input); repeatable")
 	c.Flags().BoolVar(&b.dryRun, "dry-run", false, dryRunUsage)
 	c.Flags().BoolVar(&b.prune, "prune", false, "delete API-created policies that are not in the files")

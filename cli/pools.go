@@ -78,7 +78,7 @@ func endpointCommand(action api.Endpoint[api.PoolEndpoint, api.Drained], done st
 		return nil
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }
 

@@ -106,7 +106,7 @@ The result overrides any flag with the same name in the configuration file.`,
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	c.Flags().StringVar(&share, "share", "", "percentage of clients to enable the feature flag for, such as 10%")
 	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a client")
 	c.Flags().StringVar(&offAbove, "off-above", "", "gateway load at which the feature flag turns off, such as 0.8; 'never' ignores load")
@@ -170,6 +170,6 @@ func switchesDeleteCommand() *cobra.Command {
 		},
 	}
 	gw.add(c)
-	gw.addNote(c)
+	gw.addChange(c)
 	return c
 }

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"time"
 
 	"weir/internal/base/mono"
@@ -24,6 +26,32 @@ func (c *Cluster) JoinProblem() (problem string, aloneFor time.Duration) {
 		problem = *failure
 	}
 	return problem, aloneFor
+}
+
+// ExpectsPeers reports whether Config.Join names another node, or this node knows one. A departed node counts while it is listed,
+// because it may be restarting.
+func (c *Cluster) ExpectsPeers() bool {
+	isOther := func(seed string) bool { return !c.isOwnAddress(seed) }
+	return slices.ContainsFunc(c.config().Join, isOther) || len(c.Members()) > 1 || len(c.Strangers()) > 0
+}
+
+// isOwnAddress reports whether a seed can only be this node. A host name other than localhost may resolve to more nodes at any time.
+func (c *Cluster) isOwnAddress(seed string) bool {
+	bound := c.transport.bound
+	host, port, err := splitSeed(seed, bound.Port())
+	if err != nil {
+		return false
+	}
+	if host == "localhost" {
+		host = "127.0.0.1"
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil {
+		return false
+	}
+	address := netip.AddrPortFrom(ip.Unmap(), port)
+	isCoveredByWildcard := bound.Addr().IsUnspecified() && ip.IsLoopback() && port == bound.Port()
+	return address == bound || address == c.transport.advertise || isCoveredByWildcard
 }
 
 // aloneFor reports whether the node has never had a peer, or has lost the last one so long ago that it is no longer listed.

@@ -39,3 +39,37 @@ func TestJoinProblems(t *testing.T) {
 
 	start(t, "late", withKey(1), first.addr()).expectJoinProblem(t, "nothing answers at "+first.addr())
 }
+
+func TestExpectsPeers(t *testing.T) {
+	t.Parallel()
+	first := start(t, "first", func(*Config) {})
+	expect := func(situation string, want bool) {
+		t.Helper()
+		if got := first.ExpectsPeers(); got != want {
+			t.Errorf("%s: ExpectsPeers() = %t, want %t", situation, got, want)
+		}
+	}
+	join := func(seeds ...string) {
+		t.Helper()
+		cfg := first.config().clone()
+		cfg.Join = seeds
+		first.current.Store(&cfg)
+	}
+	expect("no join and no peer", false)
+	join(first.addr(), strings.Replace(first.addr(), "127.0.0.1", "localhost", 1))
+	expect("a join that names only this node", false)
+	join()
+
+	second := start(t, "second", func(*Config) {}, first.addr())
+	eventually(t, "the first knows the second", func() bool { return first.sees("first", "second") })
+	expect("a peer that has joined", true)
+	if err := second.Leave(20 * time.Second); err != nil {
+		t.Error(err)
+	}
+	eventually(t, "the second has left", func() bool { return first.member("second").State == Left })
+	expect("a peer that may be restarting", true)
+	first.table.prune(mono.Now() + 2*forgetAfter)
+	expect("a peer that left long ago", false)
+	join(first.addr(), second.addr())
+	expect("a join whose other node is down", true)
+}

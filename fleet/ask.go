@@ -94,6 +94,17 @@ func (f *Fleet) Lost() (names []string) {
 	return names
 }
 
+// ExpectsPeers reports whether the cluster has other gateways, or should have. Before Join, any address in join counts as one.
+func (f *Fleet) ExpectsPeers(join []string) bool {
+	if f == nil {
+		return false
+	}
+	if node := f.joined.Load(); node != nil {
+		return node.ExpectsPeers()
+	}
+	return len(join) > 0
+}
+
 // Strangers returns the gateways that answer but can't join.
 func (f *Fleet) Strangers() []cluster.Stranger {
 	if f == nil || f.joined.Load() == nil {

@@ -89,19 +89,18 @@ func TestRestoreNamesEarlierPlans(t *testing.T) {
 func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, customersConfig+`cluster: {enabled: true, bind: "@gossip"}`, nil)
-	const alone = "warning: the change applies only to g"
 	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,"+acmeKey+"\nbolt,NULL\n"), 0o600))
-	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 1, new customers: 2", alone)
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 1, new customers: 2")
 	w.keyGets(t, 401, "NULL")
 
-	w.ctl(t, "block 'path=/export/*'", 0, alone)
+	w.ctl(t, "block 'path=/export/*'", 0)
 	w.send(t, "GET", "/Export;v=1/all/", "X-Api-Key: "+acmeKey).has("status 403")
 	w.send(t, "GET", "/exports", "X-Api-Key: "+acmeKey).has("status 200")
 	w.ctl(t, "block 'path=/export*'", 1, "use one such as /export/*")
-	w.ctl(t, "block 'customer=ac*'", 0, alone, "only for paths and hosts")
-	w.ctl(t, "block route=nope", 0, alone, "file has no such route")
+	w.ctl(t, "block 'customer=ac*'", 0, "only for paths and hosts")
+	w.ctl(t, "block route=nope", 0, "file has no such route")
 	w.ctl(t, "unblock path=/export/all", 1, "the block on /export/* covers it")
-	w.ctl(t, "customers suspend bolt", 0, alone)
+	w.ctl(t, "customers suspend bolt", 0)
 
 	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"ok":true}`)
@@ -113,8 +112,8 @@ func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 		}
 	}
 	w.keyGets(t, 200, acmeKey)
-	w.ctl(t, "api-keys revoke "+acmeKey, 0, alone)
-	w.apiShows("POST", "api-keys/"+keyIDOf(acmeKey)+"/revoke", "", 200, "applies only to g")
+	w.ctl(t, "api-keys revoke "+acmeKey, 0)
+	w.apiShows("POST", "api-keys/"+keyIDOf(acmeKey)+"/revoke", "", 200)
 
 	w.rewrite(t, "{name: free}, ", "")
 	w.ctl(t, "reload", 0, `the plan "free" is not in the configuration file, so requests from 2 customers (acme, bolt)`)

@@ -36,7 +36,7 @@ const TIMEOUTS = { status: 8, invoice: 600 };
 const KEPT = 50;
 
 /** @template T @typedef {{value?: T, error?: string, path?: string}} Reading */
-/** @typedef {Error & {status?: number, change?: Change}} Failure */
+/** @typedef {Error & {status?: number, type?: string, change?: Change}} Failure */
 /**
  * @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}}
  *   Source
@@ -75,6 +75,7 @@ const request = async (method, path, body) => {
   const message = problem.message ?? problem.detail ?? `The request failed with status ${response.status}.`;
   throw Object.assign(new Error(message), {
     status: response.status,
+    type: problem.type,
     change: problem.change,
   });
 };

@@ -160,7 +160,8 @@ const usePreview = (action, values, attempt) => {
           return { diff: value.diff, revision: value.revision, warnings };
         })
         .catch(e => {
-          if (wanted && open && action.otherwise && [404, 409].includes(e.status)) propose(action.otherwise, open.near);
+          const isMissing = [404, 409].includes(e.status) && e.type !== 'urn:weir:problem:reach';
+          if (wanted && open && action.otherwise && isMissing) propose(action.otherwise, open.near);
           return { error: e.message };
         })
         .then(result => wanted && setPreview({ ...result, asked }));

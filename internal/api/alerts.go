@@ -33,6 +33,7 @@ var (
 		Role:     Admin,
 		Summary:  "Temporarily silence matching alerts",
 		Audit:    "silence",
+		Stores:   true,
 		Statuses: []int{http.StatusCreated},
 	})
 
@@ -41,6 +42,7 @@ var (
 		Role:    Admin,
 		Summary: "Delete a silence",
 		Audit:   "unsilence",
+		Stores:  true,
 	})
 )
 

@@ -9,6 +9,7 @@ var (
 		Role:    Admin,
 		Summary: "Change a stored policy's limit or burst, or exempt some requests from it",
 		Audit:   "change policy",
+		Stores:  true,
 		Headers: revisionHeaders,
 	})
 
@@ -17,6 +18,7 @@ var (
 		Role:    Admin,
 		Summary: "Change a feature flag's state or rollout percentage",
 		Audit:   "change switch",
+		Stores:  true,
 		Headers: revisionHeaders,
 	})
 )

@@ -31,6 +31,7 @@ var (
 		Role:    Admin,
 		Summary: "Mark an anomaly as a false alarm",
 		Audit:   "mark anomaly",
+		Stores:  true,
 	})
 
 	UnmarkAnomaly = endpoint[IDPath, None](Spec{
@@ -38,6 +39,7 @@ var (
 		Role:    Admin,
 		Summary: "Unmark an anomaly as a false alarm",
 		Audit:   "unmark anomaly",
+		Stores:  true,
 	})
 
 	ListPlannedEvents = endpoint[None, []analytics.Event](Spec{
@@ -51,6 +53,7 @@ var (
 		Role:    Admin,
 		Summary: "Create or replace a planned event to suppress expected anomalies",
 		Audit:   "announce event",
+		Stores:  true,
 		MaxBody: maxNote,
 	})
 
@@ -59,6 +62,7 @@ var (
 		Role:    Admin,
 		Summary: "Cancel a planned event",
 		Audit:   "cancel event",
+		Stores:  true,
 	})
 
 	StepReplay = endpoint[None, None](Spec{

@@ -30,6 +30,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Create an API key; the secret is returned only once",
 		Audit:        "create api-key",
+		Stores:       true,
 		Statuses:     []int{http.StatusCreated},
 		Headers:      revisionHeaders,
 	})
@@ -40,6 +41,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Revoke an API key",
 		Audit:        "revoke api-key",
+		Stores:       true,
 		Headers:      revisionHeaders,
 	})
 
@@ -49,6 +51,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Rotate an API key; the old key stays valid during an overlap period",
 		Audit:        "rotate api-key",
+		Stores:       true,
 		Statuses:     []int{http.StatusCreated},
 		Headers:      revisionHeaders,
 	})
@@ -59,6 +62,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Import API keys or their SHA-256 hashes from CSV, and create their customers",
 		Audit:        "import api-keys",
+		Stores:       true,
 		Headers:      revisionHeaders,
 		MaxBody:      MaxKeyTable,
 		Media:        []string{"text/csv", anyMedia},

@@ -14,6 +14,7 @@ var (
 		Role:    Admin,
 		Summary: "Override the backpressure settings in the configuration file",
 		Audit:   "set backpressure",
+		Stores:  true,
 		Headers: etagHeaders,
 	})
 
@@ -22,6 +23,7 @@ var (
 		Role:    Admin,
 		Summary: "Revert to the backpressure settings in the configuration file",
 		Audit:   "drop backpressure",
+		Stores:  true,
 		Headers: etagHeaders,
 		Lenient: true,
 	})

@@ -22,6 +22,7 @@ var (
 		Role:     Admin,
 		Summary:  "Block an address range or dimension value on all gateways, replacing any existing block for the same value",
 		Audit:    "block",
+		Stores:   true,
 		Statuses: []int{http.StatusCreated},
 	})
 
@@ -30,6 +31,7 @@ var (
 		Role:    Admin,
 		Summary: "Remove a block by ID",
 		Audit:   "unblock",
+		Stores:  true,
 	})
 
 	Unblock = endpoint[UnblockCall, blocklist.View](Spec{
@@ -37,6 +39,7 @@ var (
 		Role:    Admin,
 		Summary: "Unblock an address range or dimension value",
 		Audit:   "unblock",
+		Stores:  true,
 	})
 )
 

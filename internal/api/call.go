@@ -42,6 +42,8 @@ type Call struct {
 	answered bool
 	action   string // for the audit log
 	details  []any
+
+	checkReach func(*Write) error // the route's; may be nil
 }
 
 // Context ends when the caller leaves.
@@ -179,6 +181,7 @@ type Write struct {
 	Note    string
 	IfMatch string // empty, "*" or an unquoted ETag
 	DryRun  bool
+	Local   bool // the caller wants to change only this gateway
 	Undo    overlay.UndoOptions
 
 	UnchangedSince *uint64 // if set, the write fails if one of its entries has changed after that revision

@@ -28,6 +28,7 @@ var (
 		Role:    Admin,
 		Summary: "Apply several changes atomically",
 		Audit:   "apply",
+		Stores:  true,
 		Headers: revisionHeaders,
 		MaxBody: MaxConfig,
 	})
@@ -37,6 +38,7 @@ var (
 		Role:    Admin,
 		Summary: "Roll back to the state immediately after a given change",
 		Audit:   "restore",
+		Stores:  true,
 		Headers: revisionHeaders,
 	})
 
@@ -45,6 +47,7 @@ var (
 		Role:    Admin,
 		Summary: "Undo one change",
 		Audit:   "revert",
+		Stores:  true,
 		Headers: revisionHeaders,
 	})
 
@@ -53,6 +56,7 @@ var (
 		Role:    Admin,
 		Summary: "Drain an endpoint so that it receives no new requests",
 		Audit:   "drain",
+		Stores:  true,
 	})
 
 	ResumeEndpoint = endpoint[PoolEndpoint, Drained](Spec{
@@ -60,6 +64,7 @@ var (
 		Role:    Admin,
 		Summary: "Return a drained endpoint to service",
 		Audit:   "ready",
+		Stores:  true,
 	})
 )
 

@@ -33,6 +33,7 @@ type Client struct {
 	Address string       // a URL; http:// may be left out
 	Token   string       // optional
 	Note    string       // the reason that goes with every write; optional
+	Local   bool         // changes to stored state are meant for this gateway only
 	HTTP    *http.Client // nil: http.DefaultClient
 
 	recognized atomic.Bool // the address is that of a gateway which sends no AdminHeader
@@ -170,6 +171,9 @@ func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*h
 	if c.Note != "" && s.Audit != "" {
 		query.Set("note", c.Note)
 	}
+	if c.Local && s.Stores {
+		query.Set("local", "true")
+	}
 	if c.Token != "" {
 		header.Set("Authorization", "Bearer "+c.Token)
 	}
@@ -203,8 +207,9 @@ func (e *UnreachableError) Unwrap() error { return e.Err }
 // StatusError is a response that is no success. It wraps config.Faults if the gateway sent validation errors.
 type StatusError struct {
 	Status   int
-	Foreign  bool // the response is not that of a gateway's admin API
-	WantsTLS bool // the address speaks TLS, and the request did not
+	Type     string // the problem's type, if the response has one
+	Foreign  bool   // the response is not that of a gateway's admin API
+	WantsTLS bool   // the address speaks TLS, and the request did not
 	error
 }
 
@@ -220,6 +225,7 @@ func (c *Client) statusError(status int, body []byte) *StatusError {
 	e := &StatusError{Status: status}
 	var p Problem
 	isProblem := json.Unmarshal(body, &p) == nil
+	e.Type = p.Type
 	switch {
 	case status == http.StatusUnauthorized && c.Token == "":
 		e.error = errors.New("this gateway needs a token: pass one of its admin.tokens with --token, or set WEIR_TOKEN")

@@ -86,6 +86,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 			Role:       Admin,
 			Summary:    "Create a " + kind.label,
 			Audit:      "create " + noun,
+			Stores:     true,
 			Statuses:   []int{http.StatusCreated},
 			Headers:    etagHeaders,
 			Media:      media,
@@ -105,6 +106,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 			Role:       Admin,
 			Summary:    "Create or replace a " + kind.label,
 			Audit:      "put " + noun,
+			Stores:     true,
 			Statuses:   []int{http.StatusOK, http.StatusCreated},
 			Headers:    etagHeaders,
 			Media:      media,
@@ -115,6 +117,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 			Role:    Admin,
 			Summary: "Delete a " + kind.label,
 			Audit:   "delete " + noun,
+			Stores:  true,
 		}),
 	}
 }

@@ -33,6 +33,7 @@ var (
 		Role:    Admin,
 		Summary: "Restore the control store from a backup or from this gateway's copy",
 		Audit:   "restore the control store",
+		Stores:  true,
 		Slow:    true,
 		MaxBody: MaxBackup,
 		Media:   []string{mediaJSON, anyMedia},

@@ -30,6 +30,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Create a customer",
 		Audit:        "create customer",
+		Stores:       true,
 		Statuses:     []int{http.StatusCreated},
 		Headers:      revisionHeaders,
 	})
@@ -40,6 +41,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Change a customer's plan, custom limits, details or suspension",
 		Audit:        "change customer",
+		Stores:       true,
 		Headers:      revisionHeaders,
 		Media:        []string{mediaJSON, "application/merge-patch+json"},
 	})
@@ -50,6 +52,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Delete a customer and revoke its API keys; existing charges are still invoiced",
 		Audit:        "delete customer",
+		Stores:       true,
 		Headers:      revisionHeaders,
 	})
 )

@@ -73,7 +73,7 @@ func (c *Call) query(fields []field) (url.Values, error) {
 	case slices.Contains(known, allParameters):
 		return query, nil
 	}
-	for _, f := range c.spec.previewFields() {
+	for _, f := range slices.Concat(c.spec.previewFields(), c.spec.reachFields()) {
 		known = append(known, f.name)
 	}
 	for name := range query {
@@ -92,6 +92,9 @@ func (c *Call) beginWrite(fields []field, query url.Values) error {
 	c.Write = &Write{Context: c.Context(), Who: c.who.Name, From: c.r.RemoteAddr, answer: c.Header()}
 	if c.spec.Audit == "" { // a POST that changes nothing, such as a check
 		return nil
+	}
+	if err := c.readReachQuery(query); err != nil {
+		return err
 	}
 	takesDryRun := slices.ContainsFunc(fields, func(f field) bool { return f.name == "dry_run" })
 	if c.spec.previews {

@@ -38,6 +38,7 @@ type Spec struct {
 	Role    Role   // the lowest role that may call it
 	Summary string
 	Audit   string // the action that the audit log names; empty: calls are not logged
+	Stores  bool   // it changes the control store, so it takes the parameter local; see Route.WithReachCheck
 
 	ForRegistrar bool // the role Registrar may call it too
 
@@ -112,12 +113,14 @@ type Caller struct {
 // Route is an endpoint with its handler.
 type Route struct {
 	*Spec
-	serve func(*Call) error
+	serve      func(*Call) error
+	checkReach func(*Write) error // may be nil
 }
 
 // Serve answers a request. It checks the caller's role, and writes changes and refusals to log.
 func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log *slog.Logger) {
 	c := &Call{spec: route.Spec, w: w, r: r, who: who, log: log, status: route.Statuses[0], action: route.Audit}
+	c.checkReach = route.checkReach
 	if who.Role == Scraper && route.Role > Scraper {
 		SendProblem(w, c.forbid("can only read /metrics. This request", route.Role.String()))
 		return
@@ -140,7 +143,7 @@ func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log
 func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*Call, Request) (Response, error)) Route {
 	fields := fieldsOf(reflect.TypeFor[Request]())
 	permits := make(chan struct{}, e.AtOnce)
-	return Route{e.Spec, func(c *Call) error {
+	return Route{Spec: e.Spec, serve: func(c *Call) error {
 		if e.AtOnce > 0 {
 			select {
 			case permits <- struct{}{}:
@@ -151,6 +154,10 @@ func Handle[Request, Response any](e Endpoint[Request, Response], handler func(*
 		}
 		var request Request
 		if err := c.decode(&request, fields); err != nil {
+			return err
+		}
+		if err := c.requireReach(); err != nil {
+			c.audit(err)
 			return err
 		}
 		if e.Slow {

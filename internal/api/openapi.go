@@ -59,7 +59,7 @@ func operation(s *Spec, types schemas) object {
 		op["security"] = []object{{"token": []string{}}}
 	}
 	parameters := []object{}
-	fields := append(fieldsOf(s.request), s.previewFields()...)
+	fields := slices.Concat(fieldsOf(s.request), s.previewFields(), s.reachFields())
 	if s.parameters != nil {
 		fields = append(fieldsOf(s.parameters), fields...)
 	}

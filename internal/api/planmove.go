@@ -6,6 +6,7 @@ var MoveCustomers = endpoint[PlanMoveRequest, MovedCustomers](Spec{
 	Role:    Admin,
 	Summary: "Move all stored customers from one plan to another; safe to retry",
 	Audit:   "move customers",
+	Stores:  true,
 	Headers: revisionHeaders,
 	Slow:    true,
 })

@@ -25,7 +25,7 @@ var (
 
 // Problem is an error as clients see it (RFC 9457).
 type Problem struct {
-	Type   string         `json:"type" doc:"The RFC 9457 problem type. Always about:blank."`
+	Type   string         `json:"type" doc:"The RFC 9457 problem type. It is urn:weir:problem:reach if a change was refused because it would not reach the intended gateways, and otherwise about:blank."`
 	Title  string         `json:"title" doc:"The HTTP status text, such as Not Found."`
 	Status int            `json:"status" doc:"The HTTP status code."`
 	Detail string         `json:"detail,omitempty" doc:"A description of what went wrong."`
@@ -70,7 +70,7 @@ func SendProblem(w http.ResponseWriter, p *Problem) {
 	if p.ETag != "" {
 		w.Header().Set("ETag", p.ETag)
 	}
-	p.Type = "about:blank"
+	p.Type = cmp.Or(p.Type, "about:blank")
 	p.Title = http.StatusText(p.Status)
 	sendJSON(w, p.Status, mediaProblem, p)
 }

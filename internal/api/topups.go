@@ -10,6 +10,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Add units to a customer's quota; requests with the same ID are applied only once",
 		Audit:        "top up",
+		Stores:       true,
 		Headers:      revisionHeaders,
 	})
 
@@ -19,6 +20,7 @@ var (
 		ForRegistrar: true,
 		Summary:      "Cancel a top-up, for example after a refund; the top-up's ID can't be reused",
 		Audit:        "cancel top-up",
+		Stores:       true,
 		Headers:      revisionHeaders,
 	})
 )

@@ -11,16 +11,30 @@ import (
 	"weir/internal/match/blocklist"
 )
 
-// warnOfReach tells the author of a change that other gateways of the cluster don't get it.
+// CheckReach refuses a change to stored state that would miss the cluster's other gateways, or reach them against its author's wish.
+// It also refuses a write that changes nothing here, because the other gateways may still lack that change.
+func (r *Reloader) CheckReach(w *api.Write) error {
+	conf := r.Conf()
+	isShared := conf.Control.Backend() != "file"
+	switch {
+	case isShared && w.Local:
+		return api.WrongReach("nothing was changed: this gateway uses a shared control store, so a change cannot apply to it alone. " +
+			"To change all gateways, omit `--local` (in the API, `local=true`)")
+	case isShared, w.Local, !r.options.Fleet.ExpectsPeers(conf.Cluster.Join):
+		return nil
+	}
+	return api.WrongReach(fmt.Sprintf("nothing was changed: the cluster has no shared control store, so the change would reach only %s. "+
+		"Give all gateways the same `control` section (`members`, `etcd` or `postgres`) and restart them, or make the change in their configuration files. "+
+		"In an emergency, repeat the command on each gateway with `--local` (in the API, `?local=true`)", conf.Node.Name))
+}
+
+// warnOfReach tells the author of a change to a shared store which gateways of the cluster don't get it.
 // commit is nil for a dry run, and for a change that this gateway had already.
 func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *control.Commit) {
 	const advice = "repeat the change on each gateway, and give all gateways the same control section"
 	conf := r.Conf()
 	switch {
-	case !conf.Cluster.Enabled || len(values) == 0:
-	case conf.Control.Backend() == "file":
-		w.Warn(fmt.Sprintf("the change applies only to %s, which does not share a control store with the other gateways in the cluster: %s",
-			conf.Node.Name, advice))
+	case !conf.Cluster.Enabled || conf.Control.Backend() == "file":
 	case !concernsCallers(values):
 	case commit != nil && (r.ShutOut(commit) != "" || editsCustomer(commit)): // a plain sign-up does not wait for the other gateways
 		names, silent := r.options.Separate(w.Context)

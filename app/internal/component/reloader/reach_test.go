@@ -18,9 +18,7 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 	)
 	for _, c := range []struct{ file, query, key, value, want string }{
 		{"", "", "customer/acme", suspended, ""},
-		{cluster, "", "customer/acme", suspended, "applies only to here"},
-		{cluster, "dry_run=true", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "applies only to here"},
-		{cluster, "", "silence/1", "{}", "applies only to here"},
+		{cluster, "", "customer/acme", suspended, ""},
 		{shared, "", "silence/1", "{}", ""},
 		{shared, "", "customer/acme", suspended, "a different control store (there)"},
 		{shared, "", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "a different control store (there)"},

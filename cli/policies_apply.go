@@ -25,7 +25,8 @@ func policiesApplyCommand() *cobra.Command {
 File order does not matter, and the command is safe to repeat. Policies are deleted only with --prune.
 All files are applied as one change. If a file is invalid, its errors are shown with line and column,
 nothing is applied, and the exit code is 1.
-Gateways that share a control store receive the change once. Older gateways without change history receive one policy at a time.`,
+Gateways that share a control store receive the change once. In a cluster without one, add --local.
+Older gateways without change history receive one policy at a time.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f policies/ --prune --dry-run
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080

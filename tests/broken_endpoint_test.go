@@ -120,7 +120,7 @@ func TestRequestsAtADrainedEndpointLeaveTheOthersTheirRoom(t *testing.T) {
 				return held.Load() > 0
 			})
 			for _, w := range f.nodes {
-				if status, body := w.admin("POST", "/api/v1/pools/db/endpoints/"+stuck.addr+"/drain", ""); status/100 != 2 {
+				if status, body := w.admin("POST", "/api/v1/pools/db/endpoints/"+stuck.addr+"/drain?local=true", ""); status/100 != 2 {
 					t.Fatalf("drain: %d %s", status, body)
 				}
 			}

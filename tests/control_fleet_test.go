@@ -145,11 +145,16 @@ func (f *controlFleet) put(i int, name string) int {
 	client := *f.nodes[i].client()
 	client.Timeout = controlPatience
 	resp, _, err := tryFetch(&client, "PUT", f.nodes[i].adminURL("/api/v1/policies/p-"+name),
-		`{"dimensions": ["user"], "limit": 1, "window": "1h", "scope": "local", "routes": ["`+route+`"]}`, "Content-Type: application/json")
+		policyOnRoute(route), "Content-Type: application/json")
 	if err != nil {
 		return 0
 	}
 	return resp.StatusCode
+}
+
+// policyOnRoute returns the policy that put sends.
+func policyOnRoute(route string) string {
+	return `{"dimensions": ["user"], "limit": 1, "window": "1h", "scope": "local", "routes": ["` + route + `"]}`
 }
 
 // create repeats put until it succeeds.

@@ -68,8 +68,8 @@ func TestLongControlMoveAndMisfit(t *testing.T) {
 	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, nil, "{}")
-	f.create(0, "a")
-	f.create(1, "other")
+	f.nodes[0].api("PUT", "/api/v1/policies/p-a?local=true", policyOnRoute("all"), 201)
+	f.nodes[1].api("PUT", "/api/v1/policies/p-other?local=true", policyOnRoute("all"), 201)
 	f.nodes[0].ctl(t, "control status", 0, "separate (file)")
 	for i, w := range f.nodes {
 		f.kill(i)

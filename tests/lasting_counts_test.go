@@ -185,7 +185,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 			}
 			a := joinLasting(t, config, "a", nil)
 			b := joinLasting(t, config, "b", a)
-			a.api("POST", "/api/v1/customers", `{"name": "acme"}`, 201)
+			a.api("POST", fmt.Sprint("/api/v1/customers?local=", store != "control"), `{"name": "acme"}`, 201)
 			a.passes("", "acme", 3)
 			b.passes("", "acme", 4)
 			holds("to_regclass('weir_counts') IS NOT NULL")

@@ -45,7 +45,7 @@ func TestKnownPayers(t *testing.T) {
 			w := startWeir(t, payersConfig, map[string]string{
 				"node": "new", "data": filepath.Join(t.TempDir(), "data"), "seeds": `"` + vars["cluster"] + `"`, "dsn": vars["dsn"],
 			})
-			w.api("PUT", "/api/v1/policies/vip", `{"limit": 100, "scope": "local", "when": "tenant == 'stored'"}`, 201)
+			w.api("PUT", "/api/v1/policies/vip?local=true", `{"limit": 100, "scope": "local", "when": "tenant == 'stored'"}`, 201)
 			for i := range 30 {
 				w.asTenant(t, fmt.Sprint("made-up", i), "/", 200)
 			}

@@ -103,7 +103,12 @@ func (g *gateway) applyPolicies(t *testing.T, p plan) {
 			files = append(files, map[string]string{"file": q.name + ".yaml", "text": q.yaml()})
 		}
 	}
-	must(t, g.api("POST", "/api/v1/changes", map[string]any{"policies": files}, nil))
+	body := map[string]any{"policies": files}
+	err := g.api("POST", "/api/v1/changes", body, nil)
+	if errors.Is(err, errConflict) { // The last release needs no parameter, and refuses it.
+		err = g.api("POST", "/api/v1/changes?local=true", body, nil)
+	}
+	must(t, err)
 }
 
 func (g *gateway) launch(t *testing.T) {
@@ -184,6 +189,7 @@ func (g *gateway) hasControlStore() bool {
 }
 
 var errNotFound = errors.New("404 Not Found")
+var errConflict = errors.New("409 Conflict")
 
 // api calls the admin API with JSON. in and out may be nil.
 func (g *gateway) api(method, path string, in, out any) error {
@@ -206,6 +212,9 @@ func (g *gateway) api(method, path string, in, out any) error {
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		return fmt.Errorf("%s %s at %s: %w: %s", method, path, g, errNotFound, body)
+	}
+	if resp.StatusCode == http.StatusConflict {
+		return fmt.Errorf("%s %s at %s: %w: %s", method, path, g, errConflict, body)
 	}
 	if resp.StatusCode/100 != 2 {
 		return fmt.Errorf("%s %s at %s: %s: %s", method, path, g, resp.Status, body)

@@ -26,6 +26,7 @@ COPY --from=build --chown=65532:65532 /data /var/lib/weir
 ENV PATH=/usr/local/bin
 USER 65532:65532
 # node.data_dir (./data) lies here: quotas, usage and certificates outlive the container in a volume.
+ENV STATE_DIRECTORY=/var/lib/weir
 WORKDIR /var/lib/weir
 VOLUME /var/lib/weir
 # The listener of the example configuration. The admin address stays on the container's loopback.

@@ -29,7 +29,7 @@ func RunFromSecret(ctx context.Context, name string, o Options) error {
 		return err
 	}
 	defer secret.Close()
-	o.Source = config.Source{Name: secret.File(), Flags: o.Source.Flags}
+	o.Source = config.Source{Name: secret.File(), Flags: o.Source.Flags, IsTemporary: true}
 	conf := awaitBundle(ctx, signals, secret, o.Source, early)
 	if conf == nil {
 		return nil

@@ -14,6 +14,9 @@ import (
 
 // Validate returns the warnings of a configuration, or why a gateway cannot run it.
 func Validate(conf *config.Config) (warnings config.Faults, err error) {
+	if err := conf.CheckDataDir(); err != nil {
+		return nil, err
+	}
 	snap, _, err := compile(conf)
 	if err != nil {
 		return nil, err

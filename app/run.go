@@ -3,11 +3,13 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"runtime/pprof"
+	"strings"
 	"syscall"
 	"time"
 
@@ -33,9 +35,22 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if err := conf.CheckDataDir(); err != nil {
+		return err
+	}
 	signals := notifySignals()
 	defer signal.Stop(signals)
-	return serve(ctx, origin{conf: conf, file: file}, signals, o)
+	err = serve(ctx, origin{conf: conf, file: file}, signals, o)
+	return explainDataDir(err, conf.Node.DataDir)
+}
+
+// explainDataDir adds advice to an error if the data directory could not be created, as in a read-only folder.
+func explainDataDir(err error, dataDir string) error {
+	failed, ok := errors.AsType[*os.PathError](err)
+	if !ok || failed.Op != "mkdir" || !strings.HasPrefix(filepath.Clean(dataDir), filepath.Clean(failed.Path)) {
+		return err
+	}
+	return fmt.Errorf("%w\nset node.data_dir to the absolute path of a directory that weir can write to", err)
 }
 
 // origin is a gateway's first configuration, and where it came from.

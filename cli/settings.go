@@ -130,6 +130,9 @@ func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Se
 
 // storedState returns what the gateway of conf knows of its store, or nil if it has stored nothing.
 func storedState(cmd *cobra.Command, conf *config.Config, token string) (state *control.State, err error) {
+	if err := conf.CheckDataDir(); err != nil {
+		return nil, err
+	}
 	path, shared := filepath.Join(conf.Node.DataDir, "control.db"), conf.Control.Backend() != "file"
 	if err = fs.ErrNotExist; conf.Node.DataDir != "" {
 		state, err = control.ReadFile(path)

@@ -98,8 +98,8 @@ func (k *checker) checkReference(path, what, name string, known *nameSet) {
 	}
 }
 
-// findFiles applies findFile to every key that names an input file. Outputs (data_dir, the access log) are always relative to
-// the working directory: they need not exist yet, so their absence says nothing.
+// findFiles applies findFile to every key that names an input file. Outputs (data_dir, the access log) are not searched for:
+// they need not exist yet, so their absence says nothing.
 func (k *checker) findFiles() {
 	c := k.c
 	var find fileFinder = func(file *string, key string, args ...any) {

@@ -47,6 +47,10 @@ type document struct {
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 
+	dataHome        dataHome
+	relativeDataDir string // node.data_dir as the file has it, if it lies in dataHome
+	infersPayer     bool   // whether usage.by has its default in a file without plans
+
 	otel   otelNotes
 	review *Review // It is nil unless the configuration was loaded for a review.
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -39,6 +40,10 @@ func (c *Config) withFormerDefaults() *Config {
 	former := *c
 	if former.DefaultScope == "local" {
 		former.DefaultScope = ""
+	}
+	former.Node.DataDir = cmp.Or(c.source.relativeDataDir, c.Node.DataDir)
+	if c.source.infersPayer {
+		former.Usage.By = nil
 	}
 	former.Listeners = slices.Clone(c.Listeners)
 	for i := range former.Listeners {

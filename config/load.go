@@ -77,6 +77,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		c.Node.Name, _ = os.Hostname()
 	}
 	c.HasGeneratedRoutes = p.hasGeneratedRoutes
+	c.placeDataDir(p.dataHome)
 	k := check(&c, root, faults)
 	expandAddressLists(&c, root, faults)
 	isKnownToRun := p.previous != nil || p.hasRun
@@ -95,6 +96,7 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 	s := c.source
 	p.path = s.dir
 	p.name = s.name
+	p.dataHome = s.dataHome
 	if p.env == nil {
 		p.env = s.env
 	}

@@ -23,6 +23,8 @@ type parser struct {
 	hasGeneratedRoutes bool // see Source.GeneratedRoutes
 	hasRun             bool // see Source.HasRun
 
+	dataHome dataHome
+
 	composition // its inputs must be set before read
 
 	text  []byte

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// customerDimension names the payer where there are plans.
+// customerDimension is the default of usage.by.
 const customerDimension = "customer"
 
 // FeeMeasure is the Measure of the price that stands for a plan's fee.
@@ -54,13 +54,6 @@ func (p *Plan) feeAsPrice() Price {
 		price.Overrides = append(price.Overrides, PriceOverride{When: o.When, From: o.From, Until: o.Until, Price: o.Amount})
 	}
 	return price
-}
-
-// defaultPayer makes the customer the payer where there are plans, unless the file says otherwise.
-func (k *checker) defaultPayer() {
-	if len(k.c.Plans) > 0 && len(k.c.Usage.By) == 0 && !k.given("usage.by") {
-		k.c.Usage.By = []string{customerDimension}
-	}
 }
 
 // checkPlanPrices checks the fees and prices of the plans.

@@ -33,6 +33,9 @@ type Source struct {
 	// HasRun says that the configuration is an earlier one, which is loaded only to be compared. It may have holes that a
 	// gateway refuses, so that the edit which closes them can be reviewed.
 	HasRun bool
+
+	// IsTemporary says that the file is a copy in a temporary folder, so a relative node.data_dir must not lie next to it.
+	IsTemporary bool
 }
 
 // overridable holds the keys that have a single value and are not inside a list.
@@ -146,6 +149,7 @@ func (s Source) Parse(name string, data []byte) (*Config, error) {
 
 func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error) {
 	p := &parser{path: s.Name, name: name, env: os.LookupEnv, hasGeneratedRoutes: s.GeneratedRoutes, hasRun: s.HasRun}
+	p.dataHome = s.dataHome()
 	p.inputs = inputs
 	inputs.mainText = data
 	v := viper.NewWithOptions(viper.WithDecoderRegistry(codec{p}))

@@ -64,7 +64,7 @@ type Config struct {
 type Node struct {
 	Name    string `yaml:"name" doc:"name of this gateway; default: the host name"`
 	Zone    string `yaml:"zone" doc:"this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly"`
-	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
+	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage). A relative path lies in $STATE_DIRECTORY if that is set, and otherwise next to this file; \"\" keeps nothing on disk"`
 
 	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the rate limit and quota counters in the usage.postgres database (or else in control.postgres), so that the counters survive even if every gateway loses its disk. Changing this setting requires a restart"`
 

@@ -12,7 +12,7 @@ import (
 // Usage says who pays for requests, and where the books are kept.
 type Usage struct {
 	Enabled  bool      `yaml:"enabled" default:"true" doc:"if false, usage is not recorded, but the usage store stays readable"`
-	By       []string  `yaml:"by" doc:"dimensions that identify the billing account, such as [tenant]. Defaults to [customer] if plans are defined; otherwise usage is recorded only by route and policy"`
+	By       []string  `yaml:"by" doc:"dimensions that identify the billing account, such as [tenant]. Defaults to [customer] if the file has plans, a route that accepts API keys, or prices and a route with auth. With [], usage is recorded only by route and policy"`
 	Units    string    `yaml:"units" doc:"policy whose cost determines a request's billed units; default: the highest cost among the request's policies, or 1"`
 	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Changing this setting requires a restart"`
 	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Changing the host, database or user requires a restart"`

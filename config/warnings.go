@@ -49,6 +49,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfAuth(warn)
 	c.warnOfAccess(warn)
 	c.warnOfShadowedFiles(warn)
+	c.warnOfSecondDataDir(warn)
 	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
 	c.warnOfBodies(warn)

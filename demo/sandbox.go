@@ -49,10 +49,13 @@ func newSandbox(sweeper []string) (*sandbox, error) {
 }
 
 // command prepares a child for group.start. WEIR_* variables are left out, because they would override its configuration.
+// So is STATE_DIRECTORY, which would move its data out of the sandbox.
 func (b *sandbox) command(ctx context.Context, argv []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir = b.dir
-	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(strings.ToUpper(v), "WEIR_") })
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool {
+		return strings.HasPrefix(strings.ToUpper(v), "WEIR_") || strings.HasPrefix(v, "STATE_DIRECTORY=")
+	})
 	return cmd
 }
 

@@ -731,7 +731,7 @@ control:                        # the control store, which saves changes made th
 
 usage:                          # the usage store, which records each customer's usage
   enabled: true
-  by: []                        # dimensions that identify the billing account, such as [tenant]
+  #by: [tenant]                 # dimensions that identify the billing account; default: [customer] with plans or API keys
   units: ""                     # policy whose cost determines a request's billed units; default: the highest cost among the request's policies, or 1
   timezone: UTC                 # time zone for the usage store's hours, days and months
   #postgres: "${USAGE_DSN}"     # default: a file in data_dir

@@ -4,6 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 weir=bin/weir
 state=.weir
+export STATE_DIRECTORY=$PWD # The gateways' data_dir is relative to it.
 api_port=${WEIR_API_PORT:-8080} # gateway-1 also serves its admin API here, where the docs and the weir commands expect it
 
 # name, port, admin port, cluster port

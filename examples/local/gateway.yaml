@@ -1,4 +1,5 @@
-# Configures each gateway of `make start-rate-limiter`, which sets the variables. To run one: weir run -c examples/local/gateway.yaml
+# Configures each gateway of `make start-rate-limiter`, which sets the variables.
+# To run one: STATE_DIRECTORY=. weir run -c examples/local/gateway.yaml
 node: {name: "${WEIR_NODE:-gateway-1}", data_dir: ".weir/data/${WEIR_NODE:-gateway-1}"}
 admin: {address: "127.0.0.1:${WEIR_ADMIN_PORT:-8081}"}
 

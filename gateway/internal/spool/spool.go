@@ -43,7 +43,10 @@ func Dirs(configured, dataDir string) []string {
 	if configured != "" {
 		return []string{configured}
 	}
-	dirs := []string{os.Getenv("STATE_DIRECTORY"), os.TempDir(), dataDir, "."}
+	dirs := []string{os.TempDir(), dataDir, "."}
+	if os.Getenv("INVOCATION_ID") != "" { // The container image has a state directory too, but systemd didn't start it.
+		dirs = slices.Insert(dirs, 0, system.StateDir())
+	}
 	return slices.DeleteFunc(dirs, func(dir string) bool { return dir == "" })
 }
 

@@ -74,9 +74,13 @@ func TestDirs(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+	t.Setenv("INVOCATION_ID", "1")
+	f("/state:/other", "", "", "/state", os.TempDir(), ".")
 	f("/state", "/own", "data", "/own")
 	f("/state", "", "data", "/state", os.TempDir(), "data", ".")
 	f("", "", "", os.TempDir(), ".")
+	t.Setenv("INVOCATION_ID", "")
+	f("/state", "", "data", os.TempDir(), "data", ".")
 }
 
 func TestCheck(t *testing.T) {

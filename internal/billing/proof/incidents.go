@@ -195,7 +195,7 @@ func (s *sighting) gap() gap {
 	switch s.Kind {
 	case kindPayers:
 		g.cause = "usage.by, usage.hash or usage.hash_key was different (usage.by was [" + dimensions(s.Subject) + "], and its default " +
-			"depends on whether there are plans), or the secret file in data_dir was lost"
+			"depends on the plans, prices and routes), or the secret file in data_dir was lost"
 	case kindOverflow:
 		g.cause = "there were more billing accounts than usage.payers allows, so some were counted as " + usage.Overflow
 	case kindOff:

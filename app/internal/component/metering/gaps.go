@@ -50,11 +50,6 @@ func (m *Metering) held(ctx context.Context, names ...string) (books.Journals, e
 	return kept.(books.Inventory).Held(ctx, names...)
 }
 
-// billed reports whether somebody depends on a configuration's usage.
-func billed(conf *config.Config) bool {
-	return len(conf.AllPrices()) > 0 || conf.Usage.Enabled && len(conf.Usage.By) > 0
-}
-
 // dependsOnPayer reports whether a price can come to another sum when a payer's usage is split into several invoices.
 func dependsOnPayer(p config.Price) bool {
 	conditional := p.Plan != "" || p.When != "" || len(p.Overrides) > 0
@@ -68,7 +63,7 @@ func (m *Metering) configureProof() {
 	m.proof.Configure(proof.Settings{
 		Probe:         probe,
 		Off:           !conf.Usage.Enabled,
-		Billed:        billed(conf),
+		Billed:        conf.BillsUsage(),
 		Account:       probe.Only(conf.InvoiceBy()),
 		FlatPrices:    !slices.ContainsFunc(conf.AllPrices(), dependsOnPayer),
 		AcceptCrashes: conf.Usage.AcceptCrashes,

@@ -46,9 +46,6 @@ func (r *Reloader) settleLocked(err error) {
 // checkPathsLocked returns warnings about relative paths that lead to the wrong place, and keeps them for the status.
 func (r *Reloader) checkPathsLocked() config.Faults {
 	warnings := r.workDir.swapWarnings(r.options.Source)
-	if conf := r.process.Conf; !conf.Cluster.Enabled { // The members of a cluster may share a file.
-		warnings = append(warnings, dataDirWarnings(r.options.Source, conf.Node.DataDir)...)
-	}
 	r.misplaced.Store(&warnings)
 	return warnings
 }

@@ -28,19 +28,6 @@ func (dir workDir) swapWarnings(source config.Source) config.Faults {
 		" from the old directory: restart it from another directory with -c " + named}}
 }
 
-// dataDirWarnings warns if a relative node.data_dir passes over the state of a gateway that ran next to the configuration file.
-func dataDirWarnings(source config.Source, dataDir string) config.Faults {
-	if dataDir == "" || filepath.IsAbs(dataDir) {
-		return nil
-	}
-	other := filepath.Join(filepath.Dir(source.Name), dataDir)
-	if !existsApartFrom(filepath.Join(other, "control.db"), filepath.Join(dataDir, "control.db")) {
-		return nil
-	}
-	return config.Faults{{Message: "node.data_dir is relative to the working directory, so this gateway doesn't have the customers, " +
-		"revocations and counters in " + other + ": set node.data_dir to an absolute path and restart"}}
-}
-
 // existsApartFrom reports whether path exists and is not the same file or directory as other.
 func existsApartFrom(path, other string) bool {
 	info, err := os.Stat(path)

@@ -41,22 +41,3 @@ func TestRelativePathUnderSystemdIsSound(t *testing.T) {
 		t.Errorf("the warnings are %q", got)
 	}
 }
-
-func TestDataDirInAnotherWorkingDirectory(t *testing.T) {
-	home := t.TempDir()
-	source := config.Source{Name: filepath.Join(home, "weir.yaml")}
-	expect := func(dataDir string, want int) {
-		t.Helper()
-		if got := dataDirWarnings(source, dataDir); len(got) != want {
-			t.Errorf("%q gets the warnings %v, want %d", dataDir, got, want)
-		}
-	}
-	t.Chdir(t.TempDir())
-	expect("data", 0)
-	must(t, os.Mkdir(filepath.Join(home, "data"), 0o700))
-	must(t, os.WriteFile(filepath.Join(home, "data", "control.db"), nil, 0o600))
-	expect("data", 1)
-	expect("/data", 0)
-	t.Chdir(home)
-	expect("data", 0)
-}

@@ -185,6 +185,9 @@ func policyLine(p *policy.Explained) string {
 	if p.Override != "" {
 		of += ", because " + p.Override
 	}
+	if len(p.ByAddress) > 0 {
+		of += "; counted by address, because the request has no " + strings.Join(p.ByAddress, " or ")
+	}
 	if p.Counted {
 		of += "; this value is already counted"
 	} else if p.Cost != 1 {

@@ -53,25 +53,11 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfTrustingEveryone(warn)
 	c.warnOfForeignSyntax(warn)
 	c.warnOfUnspecifiedAddresses(warn)
-	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)
 	for i, text := range c.idlePolicies() {
 		if !c.Policies[i].api {
 			warn(fmt.Sprintf("policies[%d].dimensions", i), "%s", text)
-		}
-	}
-}
-
-// warnOfQuotasByPath finds the quotas that a client can renew by spelling a path differently.
-func (c *Config) warnOfQuotasByPath(warn warnFunc) {
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		isByPath := p.Algorithm == "quota" && slices.Contains(p.Dimensions, "path")
-		if isByPath && p.PathSpellings == "auto" && p.Mode != "off" {
-			warn(fmt.Sprintf("policies[%d].dimensions", i), "the quota %s counts /a, /A and /a/ separately, so clients "+
-				"can multiply their allowance; set `path_spellings: together`, or `path_spellings: apart` if "+
-				"your application treats them as different paths", p.Name)
 		}
 	}
 }

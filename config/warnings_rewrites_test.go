@@ -54,12 +54,6 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 	warnsNot(t, pools+admin+open("/v1/*", "strip_prefix: /v1, prefix: /public"))
 }
 
-func TestWarningOfAQuotaByPath(t *testing.T) {
-	const text = "routes: [{name: all, respond: {}}]\n" +
-		"policies: [{name: each, dimensions: [ip, path], algorithm: quota, window: day, limit: 1, @}]"
-	warnsUntil(t, text, "clients can multiply their allowance", "path_spellings: together", "path_spellings: apart")
-}
-
 func TestWarningOfRequestsThatEnvoyMayReportTwice(t *testing.T) {
 	const text = `
 policies: [{name: tokens, dimensions: [descriptor], limit: 10}]

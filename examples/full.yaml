@@ -129,7 +129,7 @@ dimensions:                     # request properties that identify a client, for
     trusted: false              # if true, the value is accepted only from trusted_proxies
   - name: tenant
     from: header:x-tenant
-    default: anonymous          # value when the request has none; without a default the dimension is absent
+    default: anonymous          # value when the request has none; without a default, policies count it by address
   #- name: version
   #  from: 'expr: request.path.split("/")[1]' # CEL expression that returns a string; can use the dimensions above it
   #- name: model
@@ -527,7 +527,7 @@ policies:                       # limits; a request is charged to every policy t
     limit: 5                    # requests per window, at least 1 (to reject everything, use a route with respond: {status: 403})
     window: 10s                 # the bucket refills at limit/window, steadily; default: 1s
     routes: [limited]           # [] means every route
-  - name: per-api-key           # applies to requests that have an x-api-key
+  - name: per-api-key           # a request without an x-api-key is counted by its address
     dimensions: [api_key]
     algorithm: token_bucket     # see docs/config.md: sliding_window | leaky_bucket | fixed_window | concurrency | adaptive | quota
     limit: 1000                 # units per window, 1 to 10^15 (sliding_window: 10^9)
@@ -582,7 +582,7 @@ policies:                       # limits; a request is charged to every policy t
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
     charge_retries: false       # if true, each retry costs as much as the request, and a retry that exceeds the limit is not sent
     prepaid: false              # if true, invoices leave out the tokens that this quota has charged by response.price
-    path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together, except in a quota
+    path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together
     sharing: exact              # how a cluster shares a bucket or a short window. approximate never waits for another gateway
     on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for window: never
     shared_count: false         # if true, each key has one count across all overrides, so usage carries over when its plan changes

@@ -25,6 +25,7 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	by := auth.Entrance{Decides: true, NoPreflights: listener.RefusePreflights || !isBare(r)}
+	r.Bare = !by.NoPreflights
 	admitted := x.admit(by)
 	if p := r.Irregular; p != nil && !x.isRaw && r.SentPath != p.Sent {
 		return dotsRefused

@@ -192,7 +192,7 @@ func (r *Route) group(req *request.Request) []Target {
 	if r.choice == nil {
 		return r.Targets
 	}
-	value, _ := req.Dimension(r.choice.dimension)
+	value, _ := req.SentDimension(r.choice.dimension)
 	group := r.choice.groupOf(value)
 	if group == nil && req.Caller.Proof == request.Preflight { // it has neither a caller nor a body
 		return r.Targets

@@ -12,7 +12,7 @@ import (
 // and its own name, and the earliest wins. So order doesn't matter, and raising a weight moves values only to that pool.
 // Gateways of different versions must agree on the result.
 func (r *Route) stick(req *request.Request, targets []Target) []Target {
-	value, ok := req.Dimension(r.stickyBy)
+	value, ok := req.SentDimension(r.stickyBy)
 	if !ok || len(targets) < 2 {
 		return targets
 	}

@@ -158,6 +158,9 @@ func (rd *reader) chooseFields() {
 	for i := range rd.conf.Policies {
 		rd.policy(&rd.conf.Policies[i])
 	}
+	if len(rd.conf.CountedByAddress()) > 0 { // The method tells which requests are preflights.
+		rd.source("method")
+	}
 	for _, d := range slices.Concat(rd.by...) {
 		rd.dimension(rd.rules.Dimensions[d].Name)
 	}
@@ -227,9 +230,19 @@ func (rd *reader) checkValues() error {
 	rd.has = func(field) bool { return false }
 	for _, l := range rd.Limits {
 		for _, name := range neededBy(&l) {
-			if missing := rd.dimension(name); rd.unseen[rd.rules.Index(name)] && len(missing) > 0 {
-				return fmt.Errorf("policy %s: no request in the log has a value for the dimension %s: use another dimension, or %s", l.Policy, name, rd.formats[0].Advice(missing[0]))
+			d := rd.rules.Index(name)
+			missing := rd.dimension(name)
+			if !rd.unseen[d] || len(missing) == 0 {
+				continue
 			}
+			text := fmt.Sprintf("policy %s: no request in the log has a value for the dimension %s: use another dimension, or %s",
+				l.Policy, name, rd.formats[0].Advice(missing[0]))
+
+			// The web server's user name is not a header that a client could have omitted.
+			if !rd.rules.Dimensions[d].Omittable || name == l.Distinct || missing[0] == accesslog.User {
+				return errors.New(text)
+			}
+			rd.warn("%s", text)
 		}
 	}
 	return nil

@@ -93,6 +93,12 @@ func (rd *reader) plan(r *accesslog.Record) int32 {
 	if ok {
 		ask.Steps = rd.planner.Plan(req, named, policy.Answer{Status: r.Status, Bytes: max(0, rd.amount(r, accesslog.BytesOut)), Cost: rd.amount(r, accesslog.Cost)})
 	}
+	for _, step := range ask.Steps {
+		if step.ByAddress {
+			l := &rd.Limits[step.Limit]
+			rd.warn("policy %s counts requests without %s by their address, as a gateway does", l.Policy, strings.Join(l.Dimensions, " or "))
+		}
+	}
 	last := &rd.habits[ask.Sender].ask
 	if *last < 0 || rd.unrouted[*last] == ok || !slices.Equal(rd.Asks[*last].Steps, ask.Steps) {
 		*last = int32(len(rd.Asks))
@@ -155,7 +161,8 @@ func (rd *reader) rebuild(r *accesslog.Record) bool {
 			}
 		}
 	}
-	req.Trusted = true // a log has the client's address, and not that of the proxy which set trusted dimensions
+	req.FromClient = req.Method() != "OPTIONS" // Logs don't mark CORS preflights, and nearly all such requests are.
+	req.Trusted = true                         // a log has the client's address, and not that of the proxy which set trusted dimensions
 	req.SetHost([]byte(host))
 	path := []byte("/")
 	if i := slices.Index(rd.want, accesslog.Path); i >= 0 && rd.hasPath {

@@ -54,33 +54,6 @@ routes:
 	w.send(t, "GET", "/", "X-Tenant: acme").has("X-Payer: nobody")
 }
 
-func TestStatusShowsSkippedPolicies(t *testing.T) {
-	t.Parallel()
-	w := startWeir(t, `
-node: {name: test, data_dir: "@data"}
-admin: {address: "@admin"}
-listeners: [{name: web, address: "@web"}]
-dimensions: [{name: tenant, from: "header:x-tenant"}]
-routes:
-  - {name: export, match: {path: /export}, respond: {}, auth: {require: [key]}}
-  - {name: api, respond: {}}
-policies: [{name: per-tenant, dimensions: [tenant], limit: 1000}, {name: per-customer, dimensions: [customer], limit: 1000}]
-plans: [{name: free, routes: [api]}]
-`, map[string]string{"data": t.TempDir()})
-	send := func(n int, fields ...string) {
-		for range n {
-			w.send(t, "GET", "/", fields...).has("status 200")
-		}
-	}
-	send(10, "X-Tenant: acme")
-	send(10)
-	w.ctl(t, "status --fail-on notice", 0, "All is well")
-	send(1, "X-Tenant-Id: acme")
-	w.ctl(t, "status --fail-on notice", 1, "policy per-tenant is skipped for most requests, because they have no tenant")
-	send(1, "X-Tenant: acme")
-	w.ctl(t, "status --fail-on notice", 0, "All is well")
-}
-
 func TestDrainOfARenamedPoolIsReported(t *testing.T) {
 	t.Parallel()
 	const file = `

@@ -133,6 +133,7 @@ function limitStep(policies, passes) {
         verdict,
       ),
       gauge({ used: p.limit ? 1 - p.remaining / (p.burst || p.limit) : 1, full: !p.allowed }),
+      p.by_address && t('span.by', `Counted by address, because the request has no ${p.by_address.join(' or ')}`),
     );
   });
   return step(

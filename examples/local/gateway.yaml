@@ -9,7 +9,7 @@ listeners:
 dimensions:
   - {name: user_id, from: "header:x-user-id", default: anonymous}
   - {name: api_key, from: "header:x-api-key", secret: true}
-  # Used by examples/policies (make deploy-policies). Tenant limits skip requests without x-tenant.
+  # Used by examples/policies (make deploy-policies). Their `when` lets requests without x-tenant skip them.
   - {name: tenant, from: "header:x-tenant"}
 
 pools:

@@ -154,6 +154,6 @@ func (l *Lookup) keysCookie(name string) (isKeyed, isSession bool) {
 // holds reports whether a dimension has exactly this value. It doesn't if `values`, `trusted`, `normalize` or an
 // expression has replaced the value by one that other clients have too.
 func (l *Lookup) holds(dimension int, value string) bool {
-	got, ok := l.out.Request.Dimension(dimension)
+	got, ok := l.out.Request.SentDimension(dimension)
 	return ok && got == value
 }

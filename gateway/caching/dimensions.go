@@ -74,7 +74,7 @@ func namesSession(name string) bool {
 // addDimensions adds the request's dimensions to the key.
 func (l *Lookup) addDimensions(r *request.Request) {
 	for _, d := range l.Route.Key {
-		l.key.Add(r.Dimension(d))
+		l.key.Add(r.SentDimension(d))
 	}
 	for _, d := range l.Route.implied {
 		l.key.Add(r.PayerValue(d)) // It leaves out the customer of an anonymous caller, which is the client's address.

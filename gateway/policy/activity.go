@@ -218,7 +218,8 @@ type Tally struct {
 	NeedsStore       bool   // whether it refuses all requests while Redis is down
 	Queues           bool   // whether its action is queue
 	Departures       uint64 // clients that have left its queue
-	Lacks            string // the dimension for lack of which most recent requests skipped the policy, or ""
+
+	Omitted []string // the dimensions for want of which this quota has lately counted a request by address, and refused it
 }
 
 // Tallies returns the counters of each policy, without taking a lock.
@@ -231,11 +232,22 @@ func (s *Set) Tallies() []Tally {
 		all[i].NeedsStore = p.Scope == "strict" && p.OnOutage == "closed"
 		all[i].Queues = p.Action == "queue"
 		all[i].Departures = p.departures.Load()
-		if d, mostly := p.skips.Mostly(allowed+refused, now); mostly {
-			all[i].Lacks = s.rules.Dimensions[d].Name
+		if now.Sub(mono.Time(p.addressRefusedAt.Load())) < addressNoticeFor {
+			all[i].Omitted = p.omittedNames(p.addressRefusedFor.Load())
 		}
 	}
 	return all
+}
+
+// addressNoticeFor is how long Tally.Omitted outlasts a refusal.
+const addressNoticeFor = 10 * time.Minute
+
+// noteRefusedAddress remembers a refusal by a quota that has counted the request by address. It does not allocate.
+func (u *use) noteRefusedAddress() {
+	if u.omitted != 0 && !u.v.soft && u.p.Algorithm == "quota" {
+		u.p.addressRefusedFor.Store(u.omitted)
+		u.p.addressRefusedAt.Store(int64(mono.Now()))
+	}
 }
 
 // CountDeparture counts a client that has left while it was waiting in a policy's queue.

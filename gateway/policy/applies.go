@@ -3,6 +3,7 @@ package policy
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/gateway/quota"
@@ -45,21 +46,21 @@ func (p *policy) hash(values []string) limiter.Key {
 		if i < len(p.dims) { // a peer may know the policy with more dimensions
 			v = p.counted(p.dims[i], v)
 		}
-		parts = limiter.AppendPart(parts, v)
+		parts = appendValue(parts, v)
 	}
 	return p.hasher.Sum(parts)
 }
 
 func framed(values []string) (parts []byte) {
 	for _, v := range values {
-		parts = limiter.AppendPart(parts, v)
+		parts = appendValue(parts, v)
 	}
 	return parts
 }
 
 // valuesOf returns the values of p's dimensions that a display name stands for, or nil if the name hides them.
 func (p *policy) valuesOf(name string, k limiter.Key) []string {
-	for _, values := range splits(name, len(p.dims)) {
+	for _, values := range p.readings(name) {
 		if p.hash(values) == k {
 			return values
 		}
@@ -113,7 +114,9 @@ func (s *Set) applying(last *variant, values []string) *variant {
 	}
 	r := request.Blank(s.rules, "GET", 0)
 	for i, d := range p.dims {
-		r.SetDimension(d, values[i])
+		if !strings.HasPrefix(values[i], addressMark) {
+			r.SetDimension(d, values[i])
+		}
 	}
 	return p.table[s.pickByKey(p, r, p.dims, slices.Index(p.table, last))]
 }

@@ -144,7 +144,9 @@ func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 	for charged := p; charged != nil; charged = charged.parent {
 		if !charged.off && !charged.shadow {
 			dims := slices.Concat(p.needed(), charged.needed())
-			rules.GuardClaims(request.Limit{Routes: p.Routes, Except: usageRoutes, Dims: dims, When: p.when})
+			limit := request.Limit{Routes: p.Routes, Except: usageRoutes, Dims: dims, When: p.when}
+			limit.Omittable = p.omittable | charged.omittable
+			rules.GuardClaims(limit)
 		}
 	}
 }
@@ -161,6 +163,9 @@ func (s *Set) keyGroup(dims []int, shared bool) int {
 func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 	p := old.byName[c.Name]
 	isUnchanged := p != nil && p.Same(c) && p.parent == s.byName[c.Parent] && old.rules.Env == s.rules.Env
+	isUnchanged = isUnchanged && !slices.ContainsFunc(p.dims, func(d int) bool {
+		return old.rules.Dimensions[d].Omittable != s.rules.Dimensions[d].Omittable
+	})
 	if !isUnchanged || p.order <= after || p.distinct != nil || c.Algorithm == "adaptive" {
 		return nil
 	}
@@ -222,7 +227,11 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.retriesFor = c.MaxWait
 	}
 	for _, d := range c.Dimensions {
-		p.dims = append(p.dims, rules.Index(d))
+		dim := rules.Index(d)
+		p.dims = append(p.dims, dim)
+		if rules.Dimensions[dim].Omittable && c.CountsByAddress(d, rules.Env) {
+			p.omittable |= 1 << dim
+		}
 	}
 	used := slices.Clone(p.dims)
 	if c.Distinct != "" {

@@ -118,11 +118,7 @@ func (s *Set) findRehashed(v *variant, clusterNames []string) (found []rehashed)
 
 // recall adds what r's key has spent under other hashes to its count.
 func (u *use) recall(r *request.Request) {
-	r.Scratch = r.Scratch[:0]
-	for _, d := range u.p.dims {
-		value, _ := r.Dimension(d)
-		r.Scratch = limiter.AppendPart(r.Scratch, u.p.counted(d, value))
-	}
+	u.p.frame(r)
 	u.v.recall(r.Scratch, u.key, r.Start)
 }
 

@@ -31,7 +31,7 @@ type decision struct {
 // admit is the part of Charge that changes the counts.
 func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verdict) {
 	// Plan a step for each policy that applies.
-	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
+	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.plan(uses, call), call) })
 	b.FindPayer()
 	if r.ModelCall != nil {
 		if v = b.planModelCall(route, r); v.Refuses() {
@@ -274,6 +274,7 @@ func (b *Bill) countDecisions(ds []limiter.Decision, refused int) {
 		switch counts := refused < 0 || p.shadow; {
 		case i == refused || counts && p.soft && !ds[i].OK:
 			p.cell.Refused()
+			b.uses[i].noteRefusedAddress()
 		case counts:
 			p.cell.Allowed()
 		}

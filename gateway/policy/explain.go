@@ -37,6 +37,8 @@ type Explained struct {
 	Penalized    bool   `json:"penalized,omitempty" doc:"Whether the key is under a penalty for exceeding the limit."`
 	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 
+	ByAddress []string `json:"by_address,omitempty" doc:"The dimensions that the request has no value for. The policy counts it by the client's address instead."`
+
 	Order string `json:"order,omitempty" doc:"fair if the policy's queue serves by priority and tenant. allowed and wait_ms assume arrival order, so such a request may fare better or worse."`
 
 	ChargeRetries bool `json:"charge_retries,omitempty" doc:"Whether each retry of the request would be charged too."`
@@ -79,6 +81,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			u.probes = false
 		}
 		x.Cost = uses[i].n
+		x.ByAddress = p.omittedNames(uses[i].omitted)
 		if p.fair {
 			x.Order = p.Order
 		}

@@ -235,13 +235,13 @@ func (in *inquiry) decide(when *expr.Program) (holds, isDecided bool) {
 	return when.Decide(in.r, &in.unknown)
 }
 
-// lacksDimension reports whether the request is sure to have no value for a dimension that p needs.
+// lacksDimension reports whether the request is sure to skip p for want of a dimension.
 func (in *inquiry) lacksDimension(p *policy) bool {
 	for _, d := range p.needed() {
 		if in.unknown.Dimensions&(1<<d) != 0 {
 			continue
 		}
-		if _, ok := in.r.Dimension(d); !ok {
+		if p.lacks(in.r, d) {
 			return true
 		}
 	}

@@ -50,6 +50,7 @@ func (s *Set) appendLeft(all []Left, p *policy, r *request.Request, label string
 	}
 	uses := p.apply(nil, r, nil)
 	s.entitle(uses, r)
+	s.keepSentKeys(uses, r)
 	for _, u := range uses {
 		if u.v.exempt {
 			continue

@@ -168,7 +168,7 @@ func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRe
 func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 	callers, names := s.registry.callers, []string{key}
 	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
-		if !slices.Contains(names, ref.Name) && slices.ContainsFunc(v.policy.dims, s.isAddress) {
+		if !slices.Contains(names, ref.Name) && (v.policy.omittable != 0 || slices.ContainsFunc(v.policy.dims, s.isAddress)) {
 			names = append(names, ref.Name) // It has the network of an address in the key.
 		}
 		if _, _, ok := v.limiter.Counts(ref.Hash); ok || v.policy.penalty.holds(ref.Hash, now) {
@@ -225,7 +225,7 @@ func (s *Set) findInStore(key string) (refs []KeyRef) {
 // counts, it visits the first. ref has the hash and the name.
 func (s *Set) eachReading(key string, visit func(v *variant, values []string, ref KeyRef)) {
 	for _, p := range s.policies {
-		for _, values := range splits(key, len(p.dims)) {
+		for _, values := range p.readings(key) {
 			var name []byte
 			for i := range values {
 				values[i] = s.canonical(p.dims[i], values[i])

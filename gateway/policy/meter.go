@@ -179,11 +179,16 @@ func (s *Set) payerPlan(r *request.Request) usage.Plan {
 	return usage.Plan{Default: caller.Plan == ""} // otherwise invoices look up the route's default plan
 }
 
+// hasPayersValues reports whether u's key is made of the values that usage would record for its dimensions.
+func (u *use) hasPayersValues(r *request.Request) bool {
+	return u.omitted == 0 && r.Route != "" && !r.Caller.Nameless() && !r.IsKeyed()
+}
+
 // payerKey returns the hash of the payer's values. A local policy with the same dimensions has it already.
 func (b *Bill) payerKey() limiter.Key {
 	s, r := b.set, b.asker
 	for i := range b.uses {
-		if u := &b.uses[i]; u.p.keyGroup == s.payerGroup && r.Route != "" && !r.Caller.Nameless() {
+		if u := &b.uses[i]; u.p.keyGroup == s.payerGroup && u.hasPayersValues(r) {
 			return u.key
 		}
 	}

@@ -12,6 +12,7 @@ import (
 )
 
 // This file names keys for people. A name is the values of a policy's dimensions, joined by colons, with a hash for each secret.
+// An omitted value is shown as ip=ADDRESS.
 
 // appendCallerName appends the name of r's sender at p: the dimension `key` if there is one, or else the values of p's
 // dimensions. A policy without dimensions has one caller, whose name is empty.
@@ -34,14 +35,33 @@ func isNamedByKey(r *request.Request, p *policy) bool {
 // appendValues appends r's values of dims as a name.
 func appendValues(b []byte, r *request.Request, dims []int) []byte {
 	for i, d := range dims {
-		v, _ := r.Dimension(d)
-		b = appendName(b, i, r.Rules, d, v)
+		if v, ok := r.Dimension(d); ok {
+			b = appendName(b, i, r.Rules, d, r.Counted(d, v))
+		} else {
+			address, _ := r.FallbackAddress()
+			b = appendAddressName(b, i, r.Rules, address)
+		}
 	}
 	return b
 }
 
+// appendAddressName appends part i of a name, which is an address that stands in for a value.
+func appendAddressName(b []byte, i int, rules *request.Rules, address string) []byte {
+	if i > 0 {
+		b = append(b, ':')
+	}
+	b = append(b, addressLabel...)
+	if !rules.HidesClient {
+		return append(b, address...)
+	}
+	return rules.AppendHash(b, address)[:len(b)+credential.ShortHash]
+}
+
 // appendName appends part i of a name, which is a value of dim.
 func appendName(b []byte, i int, rules *request.Rules, dim int, value string) []byte {
+	if address, ok := strings.CutPrefix(value, addressMark); ok {
+		return appendAddressName(b, i, rules, address)
+	}
 	if i > 0 {
 		b = append(b, ':')
 	}
@@ -55,9 +75,9 @@ func appendName(b []byte, i int, rules *request.Rules, dim int, value string) []
 func (s *Set) spenderName(r *request.Request, p *policy) string {
 	parts := make([]string, len(p.dims))
 	for i, d := range p.dims {
-		v, _ := r.Dimension(d)
-		parts[i] = string(appendName(nil, 0, s.rules, d, v))
-		if slices.Contains(s.payerDims, d) {
+		v, ok := r.Dimension(d)
+		parts[i] = string(appendValues(nil, r, []int{d}))
+		if ok && slices.Contains(s.payerDims, d) {
 			if stored := s.Payers.Stored(p.Dimensions[i], v); !s.rules.Dimensions[d].Secret || credential.IsHash(stored) {
 				parts[i] = stored
 			}
@@ -70,6 +90,9 @@ func (s *Set) spenderName(r *request.Request, p *policy) string {
 // showsSecret reports whether a spender was named before one of p's dimensions became secret.
 func (s *Set) showsSecret(p *policy, name string) bool {
 	hashes := strings.Count(":"+name, ":#")
+	if p.omittable != 0 {
+		hashes += strings.Count(":"+name, ":"+addressLabel)
+	}
 	for _, d := range p.dims {
 		if s.rules.Dimensions[d].Secret {
 			hashes--
@@ -97,7 +120,7 @@ func (s *Set) hidesMoreThan(old *Set) bool {
 // values can't be told apart and one is secret, they are hashed as one.
 func (s *Set) NameOf(dimensions []string, values string) string {
 	secret := slices.IndexFunc(dimensions, s.rules.Secrets.Dimension)
-	if secret < 0 || values == "" {
+	if secret < 0 || values == "" || namesAddress(values) {
 		return values
 	}
 	parts := strings.Split(values, ":")
@@ -109,7 +132,7 @@ func (s *Set) NameOf(dimensions []string, values string) string {
 		dimensions = dimensions[secret:][:1]
 	}
 	for i, value := range parts {
-		if value != "" && !credential.IsHash(value) {
+		if value != "" && !credential.IsHash(value) && !namesAddress(value) {
 			parts[i] = string(appendName(nil, 0, s.rules, s.rules.Index(dimensions[i]), value))
 		}
 	}
@@ -125,7 +148,7 @@ func (s *Set) QuotaName(policy, key string) (name string, certain bool) {
 		if p.Algorithm != "quota" || !strings.HasPrefix(p.Name, policy) || s.byName[policy] != nil && p.Name != policy {
 			continue
 		}
-		for _, values := range splits(key, len(p.dims)) {
+		for _, values := range p.readings(key) {
 			own := s.NameOf(p.Dimensions, key)
 			if p.hasBucket(values) {
 				return own, true

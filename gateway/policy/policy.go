@@ -14,7 +14,6 @@ import (
 
 	"weir/config"
 	"weir/gateway/internal/respell"
-	"weir/gateway/internal/skips"
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -54,6 +53,7 @@ type policy struct {
 	window     string // in words; "" for seats
 
 	dims      []int
+	omittable uint64 // a bit for each of dims that the client's address can stand in for
 	hasher    limiter.Hasher
 	keys      *customer.Directory // set if one of dims is the built-in key_id
 	keyIDDim  int
@@ -77,11 +77,13 @@ type policy struct {
 	columns    int             // 1, or if some number is a share of the parent's, one for each entry of the parent's table
 	variants   []*variant      // those in table, each once
 
-	cell  *telemetry.PolicyCell        // set by Install
-	tape  atomic.Pointer[traffic.Tape] // set by Install
-	skips skips.Counter                // started by Install
+	cell *telemetry.PolicyCell        // set by Install
+	tape atomic.Pointer[traffic.Tape] // set by Install
 
 	departures atomic.Uint64 // clients that have left its queue
+
+	addressRefusedAt  atomic.Int64  // when this quota last refused a request that it counted by address; a mono.Time
+	addressRefusedFor atomic.Uint64 // that request's use.omitted
 }
 
 // variant is a policy with the numbers of one override, or of none. It has its own buckets.
@@ -125,6 +127,8 @@ type use struct {
 	key limiter.Key
 	n   int64 // units
 
+	omitted uint64 // a bit for each dimension that the client's address stands in for in key
+
 	call *request.Request // In a batch, this is the first call with this key. Otherwise it is set only if p counts distinct values.
 
 	unreserved int64 // part of the estimate that is not in n; see boundOutput
@@ -151,17 +155,8 @@ type selection struct {
 
 // plan fills the empty slice uses with the policies that apply to r, and their ancestors. It leaves the costs 0. The deepest come
 // first, so a client's own limit refuses before a shared one is touched.
-func (s *selection) plan(uses []use, r *request.Request) []use { return s.find(uses, r, false) }
-
-// find is plan. With countSkips, it also counts r at the policies that it skips for lack of a dimension.
-func (s *selection) find(uses []use, r *request.Request, countSkips bool) []use {
-	add := func(c candidate) {
-		p, before := s.policies[c.item], len(uses)
-		uses = p.apply(uses, r, c.when)
-		if countSkips && len(uses) == before {
-			p.countSkip(r, c.when)
-		}
-	}
+func (s *selection) plan(uses []use, r *request.Request) []use {
+	add := func(c candidate) { uses = s.policies[c.item].apply(uses, r, c.when) }
 	s.everywhere.each(r, add)
 	s.own.each(r, add)
 	if s.set.spellings != nil {
@@ -194,10 +189,14 @@ func (s *selection) completeLoosely(uses []use, r *request.Request) []use {
 		return uses
 	}
 	for i, u := range uses {
-		if respell.CountsLoosely(u.p.Policy) {
-			r.SetDimension(dim, loose)
-			uses[i].key = u.p.apply(make([]use, 0, 1), r, nil)[0].key
-			r.SetDimension(dim, sent)
+		if !respell.CountsLoosely(u.p.Policy) {
+			continue
+		}
+		r.SetDimension(dim, loose)
+		uses[i].key = u.p.apply(make([]use, 0, 1), r, nil)[0].key
+		r.SetDimension(dim, sent)
+		if u.p.PathSpellings != "together" && s.set.keepsCount(uses[i], u.key, r) {
+			uses[i].key = u.key
 		}
 	}
 	return uses
@@ -221,6 +220,9 @@ func (s *Set) complete(uses []use, r *request.Request) []use {
 	if r.Caller.Plan != "" || r.Caller.Customer != nil {
 		s.entitle(uses, r)
 	}
+	if r.IsKeyed() {
+		s.keepSentKeys(uses, r)
+	}
 	return uses
 }
 
@@ -228,27 +230,24 @@ func (p *policy) indexIn(uses []use) int {
 	return slices.IndexFunc(uses, func(u use) bool { return u.p == p })
 }
 
-// apply appends p to uses if r has all its dimensions and the condition holds. An error counts as true, so it can't lift a limit.
+// apply appends p to uses if r has a key and the condition holds. An error counts as true, so it can't lift a limit.
 func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use {
 	if p.readsTokens && r.LacksTokens() {
 		return uses
 	}
 	last := len(uses) - 1
-	sameKey := last >= 0 && uses[last].p.keyGroup == p.keyGroup
+	sameKey := last >= 0 && uses[last].p.keyGroup == p.keyGroup && uses[last].omitted == 0
+	var omitted uint64
 	if !sameKey {
-		r.Scratch = r.Scratch[:0]
-		for _, d := range p.dims {
-			v, ok := r.Dimension(d)
-			if !ok {
-				return uses
-			}
-			r.Scratch = limiter.AppendPart(r.Scratch, p.counted(d, v))
+		var ok bool
+		if omitted, ok = p.frame(r); !ok {
+			return uses
 		}
 	}
 	if when != nil && !holds(when, r, true) {
 		return uses
 	}
-	u := use{p: p, v: p.table[p.pick(r)]}
+	u := use{p: p, v: p.table[p.pick(r)], omitted: omitted}
 	if p.distinct != nil {
 		if _, ok := r.Dimension(p.distinct.dim); !ok {
 			return uses
@@ -274,25 +273,10 @@ func (p *policy) counted(dim int, value string) string {
 	return p.keys.FirstID(value)
 }
 
-// countSkip counts r if the only reason why p does not apply to it is a missing dimension.
-func (p *policy) countSkip(r *request.Request, when *expr.Program) {
-	d := p.missing(r)
-	if d < 0 || p.readsTokens && r.LacksTokens() {
-		return
-	}
-	isMeant := true
-	if when != nil {
-		isMeant, _ = when.Bool(r) // a condition may well fail without the dimension
-	}
-	if isMeant {
-		p.skips.Skip(d)
-	}
-}
-
-// missing returns the first dimension that p needs and r lacks, or -1.
+// missing returns the first dimension for want of which r skips p, or -1.
 func (p *policy) missing(r *request.Request) int {
 	for _, d := range p.dims {
-		if _, ok := r.Dimension(d); !ok {
+		if p.lacks(r, d) {
 			return d
 		}
 	}

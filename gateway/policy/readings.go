@@ -103,7 +103,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 // QuotaHashes returns the hashes that a key may have in quotas. A key is the values of a policy's dimensions, joined by colons.
 func (s *Set) QuotaHashes(key string) (hashes []limiter.Key) {
 	for _, p := range s.policies {
-		for _, values := range splits(key, len(p.dims)) {
+		for _, values := range p.readings(key) {
 			if k := p.hash(values); p.Algorithm == "quota" && !slices.Contains(hashes, k) {
 				hashes = append(hashes, k)
 			}

@@ -215,8 +215,6 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		reused := p.cell != nil
 		if !reused {
 			p.cell = g.hub.Policy(p.Name, p.Mode)
-			allowed, refused := p.cell.Counts()
-			p.skips.Start(allowed+refused, now)
 		}
 		for _, v := range p.limiters() {
 			inUse[v.limiter] = true

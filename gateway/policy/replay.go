@@ -33,6 +33,7 @@ type Step struct {
 	Probes         bool        // The request returns its Units at once.
 	Exempt         bool
 	Resets         bool // The response resets the key.
+	ByAddress      bool // The client's address stands in for a dimension in Key.
 }
 
 // Answer is what a record says about a response.
@@ -122,6 +123,7 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 		steps[i] = Step{Limit: pl.index[numbered{v.listed, v.declared}], Key: u.key, Units: u.needs(), Settled: u.n}
 		steps[i].Settles = u.p.settle != nil
 		steps[i].Probes = u.probes
+		steps[i].ByAddress = u.omitted != 0
 		steps[i].Exempt = u.v.exempt
 		if u.v.exempt {
 			steps[i].Units, steps[i].Settled = 0, 0

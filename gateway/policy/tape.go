@@ -56,11 +56,7 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 			run.Open = 1
 		}
 		if !tape.Add(u.track(), &run) {
-			r.Scratch = r.Scratch[:0]
-			for j, dim := range u.p.dims {
-				v, _ := cmp.Or(u.call, r).Dimension(dim)
-				r.Scratch = appendName(r.Scratch, j, r.Rules, dim, v)
-			}
+			r.Scratch = appendValues(r.Scratch[:0], cmp.Or(u.call, r), u.p.dims)
 			tape.Begin(u.track(), r.Scratch[:min(len(r.Scratch), busiest.MaxNameBytes)], &run)
 		}
 	}

@@ -72,7 +72,15 @@ func secretValues(r *request.Request, dims []int) (values []string) {
 	}
 	size := 0
 	for _, d := range dims {
-		v, _ := r.Dimension(d)
+		v, ok := r.Dimension(d)
+		if strings.HasPrefix(v, addressMark) { // It would be read as an address, so a reset would hit that.
+			return nil
+		}
+		v = r.Counted(d, v)
+		if !ok {
+			address, _ := r.FallbackAddress()
+			v = addressMark + address
+		}
 		if size += len(v); size > maxValueBytes {
 			return nil
 		}

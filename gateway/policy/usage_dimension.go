@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/gateway/request"
 	"weir/internal/base/mono"
 )
 
@@ -36,6 +37,9 @@ func (s *Set) parseDimensionValue(key string) (dv dimensionValue, ok bool) {
 
 // canonical returns a value as requests have it.
 func (s *Set) canonical(dim int, value string) string {
+	if address, ok := strings.CutPrefix(value, addressMark); ok {
+		return addressMark + s.canonical(request.IPDimension, address)
+	}
 	value = s.rules.Dimensions[dim].Normalize(value)
 	if !s.isAddress(dim) {
 		return value

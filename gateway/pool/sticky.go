@@ -30,7 +30,7 @@ func (p *Pool) compileSticky(secret string) {
 // hash, and otherwise the same at every gateway.
 func (p *Pool) hash(r *request.Request) (hash uint64, hasValue bool) {
 	if p.HashOn >= 0 {
-		if v, ok := r.Dimension(p.HashOn); ok {
+		if v, ok := r.SentDimension(p.HashOn); ok {
 			return r.ClusterHash(v).Lo, true
 		}
 	}

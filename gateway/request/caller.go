@@ -2,7 +2,6 @@ package request
 
 import (
 	"crypto/sha256"
-	"math/bits"
 	"strings"
 
 	"weir/internal/customer"
@@ -59,10 +58,11 @@ func (c *Caller) Nameless() bool { return c.Name == "" && c.Proof >= Anonymous }
 
 // Credentials is what else the proof has found. It is empty while Caller.Proof is NotAsked.
 type Credentials struct {
-	Key       string   // the API key, as a view; for checking again during a stream, and never for output
-	Password  string   // the user's hash in the password file; likewise
-	Scopes    []string // of the key or token; Reset keeps the memory
-	Challenge []string // values of WWW-Authenticate, for a refusal
+	Key       string     // the API key, as a view; for checking again during a stream, and never for output
+	Password  string     // the user's hash in the password file; likewise
+	Scopes    []string   // of the key or token; Reset keeps the memory
+	Challenge []string   // values of WWW-Authenticate, for a refusal
+	KeyPlaces *KeyPlaces // of the route that has accepted Key; nil if there is no such route
 	Service   *ServiceResponse
 	Spare     *jwt.Token        // a valid token beside the proof, which the endpoint may believe; or nil
 	SpareName string            // the customer that it names
@@ -102,11 +102,8 @@ type Field struct{ Name, Value string }
 // SetCaller sets the caller, and forgets the dimensions that depend on it.
 func (r *Request) SetCaller(c Caller) {
 	r.Caller = c
-	for stale := r.has & r.Rules.ofCaller; stale != 0; stale &= stale - 1 {
-		r.values[bits.TrailingZeros64(stale)] = ""
-	}
-	r.known &^= r.Rules.ofCaller
-	r.has &^= r.Rules.ofCaller
+	r.forget(r.Rules.ofCaller)
+	r.noteKey()
 }
 
 // SetToken fixes the token that dimensions read claims from; nil is none. SetCaller must follow.

@@ -14,6 +14,8 @@ type Limit struct {
 	Except []string      // routes that only get the policies which name them
 	Dims   []int         // each must have a value
 	When   *expr.Program // nil: always
+
+	Omittable uint64 // a bit for each of Dims that the client's address can stand in for
 }
 
 // guardedLimit is a limit that applies or not depending on claims. The masks have a bit for each dimension.
@@ -99,7 +101,7 @@ func (r *Request) compoundClaims() (dims uint64) {
 
 // skips reports whether l doesn't apply to r, but would if each of the open dimensions had one of its claim's values.
 func (r *Request) skips(l *guardedLimit, open uint64) bool {
-	if r.meets(l.Dims, l.When) || r.lacksRequiredValue(l.When, open) {
+	if r.meets(l, l.When) || r.lacksRequiredValue(l.When, open) {
 		return false
 	}
 	before := r.saveDimensions()
@@ -132,7 +134,7 @@ func (r *Request) meetsWithSomeValue(l *guardedLimit, when *expr.Program, open u
 			r.values[bits.TrailingZeros64(rest)] = ""
 		}
 		*trials++
-		return *trials > maxTrials || r.meets(l.Dims, when)
+		return *trials > maxTrials || r.meets(l, when)
 	}
 	i := bits.TrailingZeros64(open)
 	open &= open - 1
@@ -154,9 +156,11 @@ func (r *Request) meetsWithSomeValue(l *guardedLimit, when *expr.Program, open u
 }
 
 // meets reports whether r has all the dimensions, and the condition holds. As at a policy, an error counts as true.
-func (r *Request) meets(dims []int, when *expr.Program) bool {
-	for _, i := range dims {
-		if _, ok := r.Dimension(i); !ok {
+func (r *Request) meets(l *guardedLimit, when *expr.Program) bool {
+	_, hasAddress := r.FallbackAddress()
+	for _, i := range l.Dims {
+		isReplaced := hasAddress && l.Omittable&(1<<i) != 0
+		if _, ok := r.Dimension(i); !ok && !isReplaced {
 			return false
 		}
 	}

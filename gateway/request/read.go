@@ -20,6 +20,7 @@ const MaxHops = 9
 
 // Identify finds out who the client is, and gives the request its id and trace. The head may be empty.
 func (r *Request) Identify() {
+	r.FromClient = true
 	r.Client, r.HTTPS = r.Conn.Remote.Addr().Unmap(), r.Conn.Secure || r.Conn.Offloaded
 	if r.Trusted = r.Rules.isTrusted(r.Client); r.Trusted {
 		// X-Forwarded-For and X-Forwarded-Proto count, and Forwarded where they are missing.

@@ -40,6 +40,7 @@ type Request struct {
 	query     []byte // holds RawQuery after RemoveParams
 	values    [maxDimensions]string
 	lastHost  checkedHost
+	bearerKey []byte // the API key after "Bearer ", if a dimension reads Authorization
 	rewritten []byte // holds host and path if they are not as sent
 }
 
@@ -56,10 +57,12 @@ type Facts struct {
 	HTTP2    bool
 	Upgrade  bool // the client asks for a tunnel
 	Bodiless bool
+	Bare     bool // forward auth, which can't tell Bodiless, has found no sign of content or credentials
 	NoSpans  bool // load has switched tracing off
 
 	// Set by Identify and ReadTarget.
 	Client     netip.Addr // behind trusted proxies
+	FromClient bool       // the request is a client's, and not a check or one of Envoy's calls
 	Trusted    bool       // the connection comes from a trusted proxy
 	Hidden     bool       // A trusted proxy reported something other than an address, so Client is that proxy.
 	HTTPS      bool       // the client speaks TLS, with the gateway or with a trusted proxy
@@ -98,6 +101,7 @@ type Facts struct {
 	idLen      int
 	known, has uint64 // of values, a bit each
 	assumed    uint64 // of values, a bit for each that a check has set
+	isKeyed    bool   // see IsKeyed
 	token      bearer
 	spared     *headerNames // See Doubt.Spare. The pointer keeps Facts comparable.
 
@@ -336,6 +340,9 @@ func (r *Request) Value(d *Dimension) (v string) {
 		if v, err = d.prog.String(r); err != nil {
 			r.Rules.Errors.Inc()
 		}
+	}
+	if r.isKeyed {
+		v = r.orKey(d, v)
 	}
 	return d.orDefault(d.Normalize(v))
 }

@@ -42,6 +42,7 @@ type Rules struct {
 
 	index       map[string]int // of Dimensions, by name
 	ofCaller    uint64         // a bit for each dimension that the proof can change
+	ofKey       uint64         // a bit for each dimension that an API key can change
 	ofBody      uint64         // a bit for each dimension that depends on the body
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
 	routes      map[string]bool
@@ -61,6 +62,8 @@ type Rules struct {
 	limitHeaders []string   // the header fields that dimensions and policies read
 	onlyJSON     uint64     // a bit for each dimension that can't be read from a form
 	onlyForm     uint64     // a bit for each dimension that can't be read from JSON
+
+	readsAuthorization bool // whether a dimension that may hold an API key reads that header
 
 	matchReaders        []matchReader
 	rewrites            map[string]*config.Rewrite // by route, for those that change paths
@@ -112,6 +115,8 @@ type Dimension struct {
 	Secret bool // its values are never shown
 	Hashed bool // logs and spans show its values as keyed hashes
 
+	Omittable bool // see config.Dimension.IsOmittable
+
 	from source
 	arg  string
 	prog *expr.Program
@@ -124,6 +129,7 @@ type Dimension struct {
 	readsBody  bool            // by itself, rather than through another dimension
 	formats    Formats         // that the body must have, also for the dimensions that it uses
 	normalizes bool
+	mayHoldKey bool // it reads a place where some route looks for API keys
 
 	yields  bool // to the owner of the request's API key
 	trusted bool // only requests from a trusted proxy have a value
@@ -244,6 +250,7 @@ func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 	kind, arg, _ := strings.Cut(c.From, ":")
 	d = &Dimension{Name: c.Name, Secret: c.Secret, from: sources[kind], arg: strings.TrimSpace(arg), def: c.Default}
 	d.trusted = c.Trusted
+	d.Omittable = c.IsOmittable()
 	d.normalizes = c.Normalize
 	if c.Values != nil {
 		d.listed = new(slices.Sorted(slices.Values(*c.Values)))

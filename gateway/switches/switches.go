@@ -84,7 +84,7 @@ func (r Route) Decide(req *request.Request) {
 
 func (t *toggle) caller(req *request.Request) (value string) {
 	if t.by >= 0 {
-		value, _ = req.Dimension(t.by)
+		value, _ = req.SentDimension(t.by)
 	}
 	return value
 }

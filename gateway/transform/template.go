@@ -157,7 +157,7 @@ func (t Template) appendWithPath(dst []byte, r *request.Request, form paramForm,
 		case partQuery:
 			dst = append(dst, r.RawQuery...)
 		default:
-			v, _ := r.Dimension(p.dim)
+			v, _ := r.SentDimension(p.dim)
 			for _, c := range []byte(v) {
 				if c >= 0x20 && c != 0x7f { // a query parameter or an expression may hold CR and LF once decoded
 					dst = append(dst, c)

@@ -221,7 +221,7 @@ var upper = []string{"internal/match/blocklist", "internal/billing", "internal/a
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota", "gateway/internal/limitfields", "gateway/internal/pause", "gateway/internal/grpcstream", "gateway/internal/form", "gateway/internal/spool", "gateway/internal/modelapi",
 		"gateway/internal/servicecall", "gateway/internal/turns"},
-	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/usedup", "gateway/internal/cost", "gateway/internal/affinity", "gateway/internal/skips", "gateway/internal/respell"},
+	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/usedup", "gateway/internal/cost", "gateway/internal/affinity", "gateway/internal/respell"},
 	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/match/blocklist", "gateway/internal/tenant", "gateway/internal/clienttimeout"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/internal/logfields", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},

@@ -104,6 +104,7 @@ func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Ver
 		return a.invalid("the API key has been revoked")
 	}
 	a.caller.Proof = request.ByKey
+	a.req.Credentials.KeyPlaces = a.places
 	a.caller.Customer, a.caller.Plan = key.Customer, cmp.Or(key.Customer.Plan, a.conf.DefaultPlan)
 	a.req.Credentials.Scopes = append(a.req.Credentials.Scopes, key.Scopes...)
 	if v := a.checkSuspension(); v.Refuses() {

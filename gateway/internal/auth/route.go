@@ -22,7 +22,8 @@ type Route struct {
 	sdkHeaders  []string // where the SDKs of the route's model APIs send a key, in lower case
 	keyParams   []string // none, or one
 	keyAsBearer bool
-	anyScheme   bool // a key in Authorization need not be a bearer value
+	anyScheme   bool               // a key in Authorization need not be a bearer value
+	places      *request.KeyPlaces // all of the above; nil without keys
 	issuers     []*issuer
 	certificate bool
 	passwords   *passwordFile
@@ -45,6 +46,7 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 
 	if a.Accepts("key") {
 		r.compileKey(&a.Key, modelapi.Named(conf.APIs()))
+		rules.NoteKeyPlaces(r.places)
 	}
 	if a.Accepts("jwt") {
 		r.issuers = slices.DeleteFunc(s.allIssuers(), func(from *issuer) bool { return !c.AcceptsIssuer(a, from.name) })
@@ -99,6 +101,13 @@ func (r *Route) compileKey(k *config.KeyAuth, apis modelapi.Set) {
 	}
 	if k.Query != "" {
 		r.keyParams = []string{k.Query}
+	}
+	r.places = &request.KeyPlaces{Params: r.keyParams, Cookie: k.Cookie}
+	if r.keyHeader != "" {
+		r.places.Headers = append([]string{r.keyHeader}, r.sdkHeaders...)
+	}
+	if r.keyAsBearer {
+		r.places.Headers = append(r.places.Headers, "authorization")
 	}
 	if r.keyHeader != "" && !r.conf.KeepCredentials {
 		r.withheld = append(r.withheld, r.keyHeader)

@@ -46,10 +46,8 @@ func New(c *config.Config) *Index {
 }
 
 // CountsLoosely reports whether a policy has one count for all spellings of a path.
-// A quota must ask for that, because its stored counts are under the exact path.
 func CountsLoosely(p *config.Policy) bool {
-	together := p.PathSpellings == "together" || p.PathSpellings != "apart" && p.Algorithm != "quota"
-	return together && slices.Contains(p.Dimensions, "path")
+	return p.PathSpellings != "apart" && slices.Contains(p.Dimensions, "path")
 }
 
 // maxDepth bounds the segments of a path that are compared.

@@ -42,7 +42,7 @@ func TestPathSpellingsChoosesTheCount(t *testing.T) {
 	for _, c := range []struct {
 		algorithm, spellings string
 		want                 bool
-	}{{"quota", "auto", false}, {"quota", "together", true}, {"token_bucket", "auto", true}, {"token_bucket", "apart", false}} {
+	}{{"quota", "auto", true}, {"quota", "together", true}, {"token_bucket", "auto", true}, {"token_bucket", "apart", false}} {
 		p := &config.Policy{Algorithm: c.algorithm, PathSpellings: c.spellings, Dimensions: []string{"path"}}
 		if got := CountsLoosely(p); got != c.want {
 			t.Errorf("%+v: got %v", c, got)

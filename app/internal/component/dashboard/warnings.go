@@ -3,8 +3,7 @@ package dashboard
 import (
 	"fmt"
 	"slices"
-
-	"weir/config"
+	"strings"
 )
 
 // accessWarnings says where this gateway lets more requests pass than its configuration suggests.
@@ -30,12 +29,16 @@ func (d *Dashboard) accessWarnings() (all []string) {
 		}
 	}
 	for _, t := range d.from.Gateway.Snapshot().Policies.Tallies() {
-		// It is normal for public routes to lack a built-in dimension, such as customer.
-		if slices.ContainsFunc(active.Conf.Dimensions, func(d config.Dimension) bool { return d.Name == t.Lacks }) {
-			all = append(all, fmt.Sprintf("the policy %s is skipped for most requests, because they have no %s: fix the dimension's `from` "+
-				"setting, or give the dimension a default value. If this is intended, set the policy's `when` condition to %[2]s != \"\"",
-				t.Policy, t.Lacks))
+		if len(t.Omitted) > 0 {
+			all = append(all, refusedAddressNotice(t.Policy, t.Omitted))
 		}
 	}
 	return all
+}
+
+// refusedAddressNotice describes a quota that has refused a request which it counted by address.
+func refusedAddressNotice(quota string, omitted []string) string {
+	return fmt.Sprintf("the quota %s is refusing requests that have no %s, which it counts by their address. If they should skip "+
+		"the quota, as health checks should, add `%s != \"\"` to its `when` condition",
+		quota, strings.Join(omitted, " or "), strings.Join(omitted, ` != "" && `))
 }

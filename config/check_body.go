@@ -34,7 +34,7 @@ func (k *checker) checkValues(path string, d *Dimension) {
 		return
 	}
 	k.checkValueList(path, *d.Values)
-	if d.Default == "" {
+	if d.Default == "" && !d.IsOmittable() { // Policies count the unlisted values of those by address.
 		k.fault(path, "requests with any other value would bypass the dimension's limits; add `default: other`")
 	}
 }

@@ -192,7 +192,7 @@ type Dimension struct {
 	Public  bool   `yaml:"public" sparse:"view" doc:"if true, the value is shown even if the dimension or its source looks like a credential"`
 	Trusted bool   `yaml:"trusted" sparse:"view" opens:"any client can set the dimension" doc:"if true, the value is accepted only from trusted_proxies. Those proxies must overwrite any value that clients send"`
 
-	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"allowed values, up to 10,000; any other value is replaced with the default"`
+	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"allowed values, up to 10,000; any other value is replaced with the default, or counts as missing if there is none"`
 
 	Normalize bool `yaml:"normalize" sparse:"view" doc:"if true, the value is trimmed and compared without letter case, after Unicode normalization (NFKC). Use it for user names and e-mail addresses"`
 }

@@ -462,6 +462,7 @@ interface Explanation {
 }
 interface ExplainedPolicy extends Limit {
   penalized?: boolean;
+  by_address?: string[];
   policy: string;
   applies: boolean;
   why?: string;

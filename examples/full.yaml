@@ -573,6 +573,7 @@ policies:                       # limits; a request is charged to every policy t
       max: 24h                  # each repeat doubles the penalty up to this length; defaults to for
     mode: shadow
   - name: monthly
+    when: api_key != ""         # requests without a key, such as health checks, skip this quota
     dimensions: [api_key]
     algorithm: quota            # survives restarts, with node.data_dir
     limit: 1000000

@@ -148,7 +148,8 @@ func Read(in Input) (*Log, error) {
 		product, _, _ := bytes.Cut(h.agent, []byte("/"))
 		rd.Senders[i].What = strings.Trim(printable.Cut(string(h.path), 40)+", "+printable.Cut(string(product), 20), ", ")
 	}
-	if !slices.ContainsFunc(rd.Asks, func(a Ask) bool { return len(a.Steps) > 0 }) {
+	hasValues := func(s policy.Step) bool { return !s.ByAddress }
+	if !slices.ContainsFunc(rd.Asks, func(a Ask) bool { return slices.ContainsFunc(a.Steps, hasValues) }) {
 		return rd.Log, rd.checkValues()
 	}
 	return rd.Log, nil

@@ -232,3 +232,11 @@ func TestBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestOmittedValueIsCountedByAddress(t *testing.T) {
+	r := run(nginx("$remote_addr $http_referer", "0 10.0.0.1 -; 0 10.0.0.1 -; 0 10.0.0.2 -",
+		"{name: a, limit: 1, window: 1h, dimensions: [referer]}"))
+	if text := r.Text(0); r.Refused != 1 || !strings.Contains(text, "by their address") {
+		t.Errorf("got %d refused, want 1 and a note about the address:\n%s", r.Refused, text)
+	}
+}

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -104,8 +103,7 @@ func namesAddress(part string) bool {
 		return false
 	}
 	_, isAddress := request.ParseAddr(address)
-	_, err := netip.ParsePrefix(address)
-	return isAddress || err == nil || credential.IsHash(address)
+	return isAddress || credential.IsHash(address)
 }
 
 // keepsCount reports whether a quota has counted under a key in its current period. Older releases gave each spelling of a path

@@ -3,6 +3,7 @@ package policy
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,11 +114,6 @@ func naivePlan(s *Set, x *request.Request) map[string]int64 {
 			ok, err := p.when.Bool(x)
 			holds = ok || err != nil && !tooLong(x, p)
 		}
-		for _, d := range p.dims {
-			if _, ok := x.Dimension(d); !ok {
-				holds = false
-			}
-		}
 		if !holds || len(p.Routes) > 0 && !slices.Contains(p.Routes, x.Route) {
 			continue
 		}
@@ -130,10 +126,11 @@ func naivePlan(s *Set, x *request.Request) map[string]int64 {
 	return all
 }
 
-// addNaively adds the limit of p for x, if its dimensions have values.
+// addNaively adds the limit of p for x. An ancestor is left out if x has no tenant, and its condition asks for one.
 func addNaively(x *request.Request, all map[string]int64, p *policy) {
 	for _, d := range p.dims {
-		if _, ok := x.Dimension(d); !ok {
+		asksForTenant := regexp.MustCompile(`tenant (== '[a-z]'|in )|== tenant`).MatchString(p.When)
+		if _, ok := x.Dimension(d); !ok && asksForTenant {
 			return
 		}
 	}

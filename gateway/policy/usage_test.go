@@ -17,11 +17,11 @@ const callersYAML = `pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]
 routes: [{name: all, pool: api}]
 dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: user, from: 'header:x-user'}, {name: token, from: 'header:x-token', secret: true}]
 policies:
-  - {name: plan, dimensions: [tenant], limit: 100, window: 1h}
-  - {name: user, dimensions: [tenant, user], limit: 10, window: 1h}
-  - {name: token, dimensions: [token], limit: 5, window: 1h}
+  - {name: plan, dimensions: [tenant], when: tenant != "", limit: 100, window: 1h}
+  - {name: user, dimensions: [tenant, user], when: user != "", limit: 10, window: 1h}
+  - {name: token, dimensions: [token], when: token != "", limit: 5, window: 1h}
   - {name: by-key, dimensions: [key], limit: 3, window: 1h}
-  - {name: seats, algorithm: concurrency, dimensions: [tenant], limit: 2}
+  - {name: seats, algorithm: concurrency, dimensions: [tenant], when: tenant != "", limit: 2}
   - {name: all, limit: 1000, window: 1h}
 `
 

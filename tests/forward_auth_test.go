@@ -37,7 +37,7 @@ policies:
   - {name: logins, routes: [login], dimensions: [ip], limit: 2, window: 1h}
   - {name: monthly, routes: [paid], dimensions: [customer], algorithm: quota, window: month, limit: 1}
   - {name: browsers, routes: [browser], dimensions: [customer], limit: 2, window: 1h}
-  - {name: users, routes: [open], dimensions: [user], limit: 1000}
+  - {name: users, routes: [open], dimensions: [user], when: user != "", limit: 1000}
 switches: [{name: beta}]
 plans: [{name: pro, routes: [paid, browser], limits: {monthly: {limit: 2}}}, {name: staff}]
 customers: [{name: acme, plan: pro, keys: [{sha256: "` + sha256Of(decidedKey) + `", scopes: [read]}]}]

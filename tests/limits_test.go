@@ -86,15 +86,15 @@ func TestLimited(t *testing.T) {
 	if resp, _ := get("X-Api-Key: k2"); resp.StatusCode != 200 {
 		t.Errorf("another key: %d", resp.StatusCode)
 	}
-	if resp, _ := get(); resp.StatusCode != 200 || resp.Header.Get("RateLimit") != "" {
-		t.Errorf("no key, so no policy: %d %q", resp.StatusCode, resp.Header.Get("RateLimit"))
+	if resp, _ := get(); resp.StatusCode != 200 || left(resp, "per-key") != 4 {
+		t.Errorf("no key, so counted by address: %d %q", resp.StatusCode, resp.Header.Get("RateLimit"))
 	}
 	resp, body = get("X-Api-Key: k1-secret", "Accept: text/plain")
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") || strings.Count(strings.TrimSpace(body), "\n") != 0 || body == "" {
 		t.Errorf("for text/plain: %v %q", resp.Header, body)
 	}
-	if n := w.metric("weir_limiter_decisions_total", `policy="per-key"`); n != 8 {
-		t.Errorf("weir_limiter_decisions_total for per-key is %v, want 8", n)
+	if n := w.metric("weir_limiter_decisions_total", `policy="per-key"`); n != 9 {
+		t.Errorf("weir_limiter_decisions_total for per-key is %v, want 9", n)
 	}
 	if v := w.metric("weir_limiter_keys"); v < 2 {
 		t.Errorf("weir_limiter_keys is %v", v)

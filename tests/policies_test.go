@@ -104,7 +104,7 @@ policies:
 		f("acme", "u1", 429, 0, 31, "user-in-tenant")
 	})
 	t.Run("without-user", func(t *testing.T) {
-		if resp := get("lonely", ""); resp.StatusCode != 200 || left(resp, "tenant-plan") != 19 || left(resp, "user-in-tenant") != -1 {
+		if resp := get("lonely", ""); resp.StatusCode != 200 || left(resp, "tenant-plan") != 19 || left(resp, "user-in-tenant") != 4 {
 			t.Errorf("%d %v", resp.StatusCode, resp.Header)
 		}
 	})
@@ -174,7 +174,7 @@ policies:
 	f("?double=yes", "acme", "", 4, 4)
 	f("", "zed", "gold", 7, 5)
 	f("", "zed", "bronze", 2, 2)
-	if resp, _ := fetch(t, "GET", w.url("/x"), ""); resp.StatusCode != 200 || resp.Header.Get("RateLimit") != "" {
+	if resp, _ := fetch(t, "GET", w.url("/x"), ""); resp.StatusCode != 200 || left(resp, "by-plan") != 1 {
 		t.Errorf("without a tenant: %d %v", resp.StatusCode, resp.Header)
 	}
 }

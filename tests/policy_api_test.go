@@ -96,7 +96,7 @@ func TestPolicyAPI(t *testing.T) { // not parallel: it looks for a spent token, 
 		if left(resp, "api-rate-limit") != 99 || !strings.Contains(resp.Header.Get("RateLimit-Policy"), `"api-rate-limit";q=1000;w=60`) {
 			t.Errorf("%v", resp.Header)
 		}
-		if resp, _ := fetch(t, "GET", w.url("/x"), "", "X-User-Id: 1"); left(resp, "api-rate-limit") != -1 {
+		if resp, _ := fetch(t, "GET", w.url("/x"), "", "X-User-Id: 1"); left(resp, "api-rate-limit") != 99 { // of its address
 			t.Errorf("without a key: %v", resp.Header)
 		}
 	})

@@ -88,7 +88,8 @@ policies:
   - {name: copy, routes: [copy], dimensions: [copy], limit: 1, window: 1h}
   - {name: override, routes: [other], dimensions: [ip], limit: 1, window: 1h, overrides: [{when: 'org == "acme"', limit: 9}]}
   - {name: posts, routes: [other], dimensions: [org], when: 'request.method == "POST"', limit: 1, window: 1h}
-  - {name: teams, routes: [other], dimensions: [org, team], limit: 1, window: 1h}
+  - {name: teams, routes: [other], dimensions: [org, team], when: team != "", limit: 1, window: 1h}
+  - {name: any-team, routes: [teams], dimensions: [org, team], limit: 1, window: 1h}
   - {name: globex, routes: [when], dimensions: [ip], when: 'org == "globex"', limit: 1, window: 1h}
   - {name: parent, dimensions: [org], routes: [direct], limit: 9, window: 1h}
   - {name: child, parent: parent, routes: [child], dimensions: [org, ip], limit: 1, window: 1h}
@@ -100,6 +101,7 @@ routes:
   - {name: copy, match: {path: /copy}, pool: up}
   - {name: other, match: {path: /other}, pool: up}
   - {name: when, match: {path: /when}, pool: up}
+  - {name: teams, match: {path: /teams}, pool: up}
   - {name: child, match: {path: /child}, pool: up}
 `, map[string]string{"up": serve(t, showRequest).addr})
 	f := func(path string, org any, want string) {
@@ -114,6 +116,7 @@ routes:
 	f("/direct", map[string]any{"acme": map[string]any{}}, "status 403")
 	f("/copy", two, "status 403")
 	f("/child", two, "status 403")
+	f("/teams", two, "status 403")
 	f("/when", two, "status 403")
 	f("/when", []string{"acme", "initech"}, "status 200")
 

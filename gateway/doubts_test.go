@@ -134,7 +134,7 @@ func TestAmbiguityInAnotherSpellingOfThePath(t *testing.T) {
 
 func TestKnownPartsRuleOutALimit(t *testing.T) {
 	s := newSite(t, doubtfulDimensions+`policies:
-  - {name: a, limit: 99, dimensions: [tag, id]}
+  - {name: a, limit: 99, when: tag != "", dimensions: [tag, id]}
   - {name: b, limit: 99, when: 'kind == "login"', dimensions: [email]}
   - {name: c, limit: 99, when: 'request.path == "/a" && request.json.n > 1 || request.path == "/b"'}`)
 	s.get(200, "/?id=1&id=2")

@@ -87,7 +87,7 @@ usage: {by: [tenant]}
 routes: [{name: a, match: {path: /a}, pool: api}, {name: b, match: {path: /b}, pool: api}]
 policies:
   - {name: all, limit: 9999}
-  - {name: work, limit: 9999, dimensions: [work], cost: size(work)}
+  - {name: work, limit: 9999, when: work != "", dimensions: [work], cost: size(work)}
   - {name: plan, limit: 9999, dimensions: [tenant], routes: [a]}
 `)
 	tenants, random, want, got := []string{"", "acme", "bolt", "late", "later"}, rand.New(rand.NewPCG(1, 2)), usage.Tally{}, usage.Tally{}
@@ -104,7 +104,7 @@ policies:
 		if work > 0 {
 			units["work"] = work
 		}
-		if tenant != "" && route == "a" {
+		if route == "a" {
 			units["plan"] = 1
 		}
 		if strings.HasPrefix(tenant, "late") {

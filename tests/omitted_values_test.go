@@ -23,6 +23,9 @@ policies: [{name: daily, dimensions: [tenant], algorithm: quota, limit: 2, windo
 	w.send(t, "OPTIONS", "/", ann, "Origin: https://app.example", "Access-Control-Request-Method: GET").has("status 200")
 	w.ctl(t, "status --fail-on notice", 1, "the quota daily is refusing requests that have no tenant")
 	w.ctl(t, "explain GET http://localhost/", 0, "counted by address, because the request has no tenant")
+
+	w.api("DELETE", "/api/v1/keys/ip=2001:db8::1", "", 200)
+	w.send(t, "GET", "/", ann).has("status 200")
 }
 
 func TestForwardAuthCountsByAddress(t *testing.T) {

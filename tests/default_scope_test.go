@@ -159,6 +159,7 @@ func TestLongUpgradeSharesUnscopedLimits(t *testing.T) {
 		for _, text := range []string{"default_scope: local", "policy quota", "policy stored", "shaping rule downloads", "pool app"} {
 			w.awaitLog(text)
 		}
+		w.awaitLog(`policies="quota, bucket, yearly, trial, window, small, seats, stored"`)
 	}
 	for policy, want := range map[string]int{"quota": 30 - (4 + 5 + 6) - 3*3, "stored": 20 - 3*3} {
 		if got := f.passesInTurn(policy, "ann", 60); got != want {
@@ -175,7 +176,7 @@ func TestLongUpgradeSharesUnscopedLimits(t *testing.T) {
 	}
 
 	f.nodes[0].stop()
-	if log := f.nodes[0].againAs(weirBin).log.String(); strings.Contains(log, "default_scope") {
+	if log := f.nodes[0].againAs(weirBin).log.String(); strings.Contains(log, "since 0.10.0") {
 		t.Errorf("the second start names the limits again:\n%s", log)
 	}
 }

@@ -144,7 +144,9 @@ spec:
                     description: 'with ''cluster'', the gateways share this pool''s
                       concurrency limit and queue, so ''max'' is the total per endpoint
                       across all gateways. With ''local'', each gateway has its own
-                      limit and queue, which suits sidecars. Default: backpressure.concurrency.scope'
+                      limit and queue, which suits sidecars. Default: backpressure.concurrency.scope,
+                      or else default_scope. If the file has neither, a pool on loopback
+                      is local'
                     enum:
                     - local
                     - cluster
@@ -323,9 +325,9 @@ spec:
                       x-kubernetes-int-or-string: true
                     path_spellings:
                       description: whether a policy keyed by path treats /a, /A and
-                        /a/ as the same path. With 'auto', these variants share one
-                        counter, except that quotas keep separate counters and produce
-                        a warning
+                        /a/ as the same path. With 'auto', they share one counter,
+                        but a quota keeps a separate counter that it already has until
+                        its period ends
                       enum:
                       - auto
                       - together

@@ -39,3 +39,21 @@ func (c *Config) CountedByAddress() (names []string) {
 	}
 	return names
 }
+
+// OnlyKeysReach reports whether an API key has authenticated each request that counts against a policy. It ignores
+// the routes of the policy's children.
+func (c *Config) OnlyKeysReach(p *Policy) bool {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		isCovered := len(p.Routes) == 0 || slices.Contains(p.Routes, r.Name)
+		if isCovered && !r.Auth.acceptsOnlyKeys() {
+			return false
+		}
+	}
+	return true
+}
+
+// acceptsOnlyKeys reports whether each request that passes has an API key. a may be nil.
+func (a *RouteAuth) acceptsOnlyKeys() bool {
+	return a.Accepts("key") && len(a.Require) == 1 && !a.admitsAnonymous()
+}

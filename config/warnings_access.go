@@ -118,7 +118,7 @@ func (c *Config) routesThatBelieve(dimension string) (names []string) {
 
 // settles reports whether each request that passes has an API key that overrules the file's own dimension. a may be nil.
 func (a *RouteAuth) settles(dimension string) bool {
-	return dimension == "customer" && a.Accepts("key") && len(a.Require) == 1 && !a.admitsAnonymous()
+	return dimension == "customer" && a.acceptsOnlyKeys()
 }
 
 // isChosenByClient reports whether a client can give a dimension another client's value. It can't with a credential, which it

@@ -1,6 +1,9 @@
 package tests
 
-import "testing"
+import (
+	"net/http"
+	"testing"
+)
 
 func TestOmittedHeaderIsCountedByAddress(t *testing.T) {
 	t.Parallel()
@@ -52,17 +55,26 @@ policies: [{name: hourly, dimensions: [tenant], limit: 1, window: 1h}]
 
 func TestKeyHasOneCountWhereverItIsSent(t *testing.T) {
 	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte("{}"))
+	})
 	w := startWeir(t, `
 node: {name: test, data_dir: "@data"}
 admin: {address: "@admin"}
 listeners: [{name: web, address: "@web"}]
 customers: [{name: acme, keys: [{sha256: "`+sha256Of(acmeKey)+`"}, {sha256: "`+sha256Of(otherKey)+`"}]}]
 dimensions: [{name: api_key, from: "header:x-api-key", secret: true}]
-routes: [{name: api, respond: {}, auth: {require: [key]}, response: {set: [{name: X-Sent, value: "<${api_key}>"}]}}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes:
+  - name: api
+    pool: up
+    auth: {require: [key]}
+    response: {set: [{name: X-Sent, value: "<${api_key}>"}], json: {set: [{path: sent, value: "${api_key}"}]}}
 policies: [{name: monthly, when: api_key != "", dimensions: [api_key], algorithm: quota, limit: 2, window: year}]
-`, map[string]string{"data": t.TempDir()})
+`, map[string]string{"data": t.TempDir(), "up": up.addr})
 	w.send(t, "GET", "/", "X-Api-Key: "+acmeKey).has("status 200", "<"+acmeKey+">")
-	w.send(t, "GET", "/", "Authorization: Bearer "+acmeKey).has("status 200", "<>")
+	w.send(t, "GET", "/", "Authorization: Bearer "+acmeKey).has("status 200", "<>").lacks(acmeKey)
 	w.send(t, "GET", "/", "Authorization: Bearer "+acmeKey).has("status 429")
 	w.send(t, "GET", "/", "X-Api-Key: "+acmeKey).has("status 429")
 	w.send(t, "GET", "/", "Authorization: Bearer "+otherKey).has("status 200")

@@ -219,7 +219,7 @@ type Tally struct {
 	Queues           bool   // whether its action is queue
 	Departures       uint64 // clients that have left its queue
 
-	Omitted []string // the dimensions for want of which this quota has lately counted a request by address, and refused it
+	Omitted []string // the dimensions that were missing from a request which this quota has lately refused
 }
 
 // Tallies returns the counters of each policy, without taking a lock.

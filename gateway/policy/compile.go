@@ -49,6 +49,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 				p.hasher = request.ClusterHasher(c.Cluster.Name)
 			}
 			p.penalty = compilePenalty(p.Policy, &g.Penalties)
+			p.keepsSentKeys = p.Algorithm == "quota" && c.OnlyKeysReach(p.Policy)
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)
 			if i := slices.Index(p.Dimensions, "key_id"); i >= 0 && rules.IsCallerDimension(p.dims[i]) {

@@ -235,7 +235,7 @@ func (in *inquiry) decide(when *expr.Program) (holds, isDecided bool) {
 	return when.Decide(in.r, &in.unknown)
 }
 
-// lacksDimension reports whether the request is sure to skip p for want of a dimension.
+// lacksDimension reports whether the request is sure to skip p because it lacks a dimension.
 func (in *inquiry) lacksDimension(p *policy) bool {
 	for _, d := range p.needed() {
 		if in.unknown.Dimensions&(1<<d) != 0 {

@@ -1,11 +1,13 @@
 package policy
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
 	"weir/gateway/request"
 	"weir/internal/base/credential"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 
@@ -19,7 +21,7 @@ const (
 	addressMark = "\x00" + addressLabel
 )
 
-// appendAddress frames an address that stands in for a value. No value is empty, so no client can send what gives these bytes.
+// appendAddress frames an address that stands in for a value. No value is empty, so none collides with an address.
 func appendAddress(parts []byte, address string) []byte {
 	return limiter.AppendPart(limiter.AppendPart(parts, ""), address)
 }
@@ -38,7 +40,7 @@ func (p *policy) frame(r *request.Request) (omitted uint64, ok bool) {
 	r.Scratch = r.Scratch[:0]
 	for _, d := range p.dims {
 		if value, has := r.Dimension(d); has {
-			r.Scratch = limiter.AppendPart(r.Scratch, p.counted(d, r.Counted(d, value)))
+			r.Scratch = limiter.AppendPart(r.Scratch, p.counted(d, value))
 			continue
 		}
 		address, has := p.addressFor(r, d)
@@ -59,7 +61,7 @@ func (p *policy) addressFor(r *request.Request, dim int) (string, bool) {
 	return r.FallbackAddress()
 }
 
-// lacks reports whether r skips p for want of a dimension.
+// lacks reports whether r skips p because it lacks a dimension.
 func (p *policy) lacks(r *request.Request, dim int) bool {
 	if _, ok := r.Dimension(dim); ok {
 		return false
@@ -103,13 +105,18 @@ func namesAddress(part string) bool {
 		return false
 	}
 	_, isAddress := request.ParseAddr(address)
-	return isAddress || credential.IsHash(address)
+	_, err := netip.ParsePrefix(address) // An IPv6 client is named by its network.
+	return isAddress || err == nil || credential.IsHash(address)
 }
 
 // keepsCount reports whether a quota has counted under a key in its current period. Older releases gave each spelling of a path
 // or an API key its own count. Such a count stays in use until its period ends, so an upgrade gives nobody a new allowance.
 func (s *Set) keepsCount(u use, key limiter.Key, r *request.Request) bool {
 	if u.p.Algorithm != "quota" || u.v.uncounted || key == u.key {
+		return false
+	}
+	// A period that began while this process ran has no such count, which saves the lookup.
+	if began, _ := u.v.spec.Calendar.Around(r.Start.Wall()); began.After(mono.Time(0).Wall()) {
 		return false
 	}
 	u.key = key
@@ -120,16 +127,17 @@ func (s *Set) keepsCount(u use, key limiter.Key, r *request.Request) bool {
 func (s *Set) keepSentKeys(uses []use, r *request.Request) {
 	isRespelled := func(d int) bool {
 		value, _ := r.Dimension(d)
-		return r.Counted(d, value) != value
+		sent, _ := r.SentDimension(d)
+		return sent != value && strings.HasSuffix(sent, r.Credentials.Key)
 	}
 	for i := range uses {
 		u := &uses[i]
-		if u.p.Algorithm != "quota" || u.omitted != 0 || !slices.ContainsFunc(u.p.dims, isRespelled) {
+		if !u.p.keepsSentKeys || u.omitted != 0 || !slices.ContainsFunc(u.p.dims, isRespelled) {
 			continue
 		}
 		r.Scratch = r.Scratch[:0]
 		for _, d := range u.p.dims {
-			value, _ := r.Dimension(d)
+			value, _ := r.SentDimension(d)
 			r.Scratch = limiter.AppendPart(r.Scratch, u.p.counted(d, value))
 		}
 		if sent := u.p.hasher.Sum(r.Scratch); s.keepsCount(*u, sent, r) {

@@ -121,13 +121,33 @@ policies: [{name: monthly, dimensions: [api_key], when: api_key != "", algorithm
 }
 
 func TestSpellingOfAKeyKeepsItsCount(t *testing.T) {
-	g := newRegistry(t, oneRoute+`
+	// Where a request without a key can count too, a client could start a count for each spelling.
+	for auth, want := range map[string]int64{"{require: [key]}": 5, "{require: [key], optional: true}": 9} {
+		g := newRegistry(t, "routes: [{name: all, respond: {}, auth: "+auth+`}]
 dimensions: [{name: api_key, from: "header:authorization"}]
 policies: [{name: monthly, dimensions: [api_key], algorithm: quota, window: year, limit: 9}]`)
-	fields := map[string]string{"authorization": "Token k1"}
-	spend(g, 4, fields) // as an older release counted it
-	s := g.current.Load()
-	expect(t, "left", s.peek(s.ForRoute("all").plan(nil, keyed(g, fields))[0], 0, mono.Now()).Left, 5)
+		fields := map[string]string{"authorization": "Token k1"}
+		spend(g, 4, fields) // as an older release counted it
+		s := g.current.Load()
+		expect(t, "left with "+auth, s.peek(s.ForRoute("all").plan(nil, keyed(g, fields))[0], 0, mono.Now()).Left, want)
+	}
+}
+
+func TestDimensionHasTheUsualSpellingOfAKey(t *testing.T) {
+	g := newRegistry(t, oneRoute+`dimensions: [{name: api_key, from: "header:authorization"}, {name: copy, from: "expr: api_key"}]`)
+	r := keyed(g, map[string]string{"authorization": "bEARER  k1"})
+	for _, name := range []string{"api_key", "copy"} {
+		value, _ := r.Dimension(r.Rules.Index(name))
+		sent, _ := r.SentDimension(r.Rules.Index(name))
+		expect(t, name, value, "Bearer k1")
+		expect(t, name+" as sent", sent, "bEARER  k1")
+	}
+}
+
+func TestNamesAddress(t *testing.T) {
+	for part, want := range map[string]bool{"ip=192.0.2.1": true, "ip=2001:db8::/64": true, "ip=secret": false, "192.0.2.1": false} {
+		expect(t, part, namesAddress(part), want)
+	}
 }
 
 func TestQuotaJoinsPathsFromItsNextPeriod(t *testing.T) {

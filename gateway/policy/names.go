@@ -36,7 +36,7 @@ func isNamedByKey(r *request.Request, p *policy) bool {
 func appendValues(b []byte, r *request.Request, dims []int) []byte {
 	for i, d := range dims {
 		if v, ok := r.Dimension(d); ok {
-			b = appendName(b, i, r.Rules, d, r.Counted(d, v))
+			b = appendName(b, i, r.Rules, d, v)
 		} else {
 			address, _ := r.FallbackAddress()
 			b = appendAddressName(b, i, r.Rules, address)
@@ -90,7 +90,8 @@ func (s *Set) spenderName(r *request.Request, p *policy) string {
 // showsSecret reports whether a spender was named before one of p's dimensions became secret.
 func (s *Set) showsSecret(p *policy, name string) bool {
 	hashes := strings.Count(":"+name, ":#")
-	if p.omittable != 0 {
+	isShown := func(d int) bool { return p.omittable&(1<<d) != 0 && !s.rules.Dimensions[d].Secret }
+	if p.omittable != 0 && !slices.ContainsFunc(p.dims, isShown) { // Each address then stands in for a secret.
 		hashes += strings.Count(":"+name, ":"+addressLabel)
 	}
 	for _, d := range p.dims {

@@ -71,6 +71,16 @@ func (pr *penaltyRule) lift(k limiter.Key, now mono.Time) {
 	}
 }
 
+// sharePenalty keeps a penalty in force that r's key got while u's policy was local.
+func (u *use) sharePenalty(r *request.Request) {
+	pr, now := u.p.penalty, penaltyTime(r.Start)
+	if pr.Scope == "local" || !pr.table.MayHaveLocal(now) {
+		return
+	}
+	u.p.frame(r)
+	pr.table.Share(&pr.Rule, penalty.Key(r.Rules.Hasher.Sum(r.Scratch)), penalty.Key(u.key), now)
+}
+
 // governs reports whether a record is one of this rule's.
 func (pr *penaltyRule) governs(r *penalty.Record) bool {
 	return pr != nil && r.Shadow == pr.Shadow && slices.Contains(pr.Names, r.Policy)

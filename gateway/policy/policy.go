@@ -80,6 +80,9 @@ type policy struct {
 	cell *telemetry.PolicyCell        // set by Install
 	tape atomic.Pointer[traffic.Tape] // set by Install
 
+	// whether this is a quota that only requests with an API key reach, so that no client can start a count for another spelling
+	keepsSentKeys bool
+
 	departures atomic.Uint64 // clients that have left its queue
 
 	addressRefusedAt  atomic.Int64  // when this quota last refused a request that it counted by address; a mono.Time
@@ -262,6 +265,9 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 	if c := u.v.counter; c != nil && len(c.rehashed) > 0 {
 		u.recall(r)
 	}
+	if p.penalty != nil {
+		u.sharePenalty(r)
+	}
 	return append(uses, u)
 }
 
@@ -273,7 +279,7 @@ func (p *policy) counted(dim int, value string) string {
 	return p.keys.FirstID(value)
 }
 
-// missing returns the first dimension for want of which r skips p, or -1.
+// missing returns the first dimension whose absence makes r skip p, or -1.
 func (p *policy) missing(r *request.Request) int {
 	for _, d := range p.dims {
 		if p.lacks(r, d) {

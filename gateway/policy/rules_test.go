@@ -169,6 +169,21 @@ func TestPenaltyThroughEdits(t *testing.T) {
 	expect(t, "lifted by its hash", done.Lifted, 1)
 }
 
+func TestPenaltyOutlastsSharingItsPolicy(t *testing.T) {
+	policy := func(scope string) string {
+		return byUser + "policies: [{name: p, dimensions: [user], limit: 1, window: 1h, penalty: 1h, scope: " + scope + "}]"
+	}
+	g := newRegistry(t, policy("local"))
+	expect(t, "while it is local", play(g, "ann ann"), "+-")
+	reload(t, g, policy("cluster"))
+	expect(t, "once it is shared", play(g, "ann bob"), "-+")
+	expect(t, "penalties", activePenalties(g), "ann")
+
+	feed := g.Penalties.Follow("cluster")
+	defer feed.Close()
+	expect(t, "records for the other gateways", len(feed.Next(10, penaltyTime(mono.Now())).Records), 1)
+}
+
 func TestLiftKeepsTheUsageOfAQuota(t *testing.T) {
 	g := newRegistry(t, byUser+"policies: [{name: p, dimensions: [user], algorithm: quota, limit: 1, window: year, penalty: 1h}]")
 	play(g, "ann ann")

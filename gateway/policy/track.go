@@ -76,7 +76,6 @@ func secretValues(r *request.Request, dims []int) (values []string) {
 		if strings.HasPrefix(v, addressMark) { // It would be read as an address, so a reset would hit that.
 			return nil
 		}
-		v = r.Counted(d, v)
 		if !ok {
 			address, _ := r.FallbackAddress()
 			v = addressMark + address

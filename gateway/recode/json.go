@@ -162,6 +162,6 @@ func (c *Coder) apply(d *Document, dst, src []byte, req *request.Request) ([]byt
 		case name == "uri", name == "path", name == "query":
 			return http1.View(transform.NewTemplate("${"+name+"}", nil).Append(nil, req)), true
 		}
-		return req.Dimension(req.Rules.Index(name))
+		return req.SentDimension(req.Rules.Index(name))
 	}, c)
 }

@@ -3,13 +3,12 @@ package request
 import (
 	"math/bits"
 	"slices"
-	"strings"
 
 	"weir/internal/net/http1"
 )
 
-// This file gives an API key one count. A dimension that reads one of a route's places for keys has the key that authenticated
-// the request, wherever the client put it.
+// This file gives an API key one count. If a dimension reads a header, parameter or cookie from which the route accepts keys, it
+// has the key that authenticated the request, wherever and however the client sent it.
 
 // KeyPlaces says where a route looks for an API key.
 type KeyPlaces struct {
@@ -50,7 +49,7 @@ func (s *Rules) NoteKeyPlaces(places *KeyPlaces) {
 	}
 }
 
-// noteKey follows a change of the caller, and forgets the dimensions that a key can change.
+// noteKey runs when the caller changes. It discards the cached values of the dimensions that depend on a key.
 func (r *Request) noteKey() {
 	wasKeyed := r.isKeyed
 	r.isKeyed = r.Rules.ofKey != 0 && r.Caller.Proof == ByKey && r.Credentials.KeyPlaces != nil
@@ -62,7 +61,7 @@ func (r *Request) noteKey() {
 	}
 }
 
-// forget has the dimensions worked out again. dims has a bit for each.
+// forget discards the cached values of some dimensions. dims has a bit for each.
 func (r *Request) forget(dims uint64) {
 	for stale := r.has & dims; stale != 0; stale &= stale - 1 {
 		r.values[bits.TrailingZeros64(stale)] = ""
@@ -86,34 +85,8 @@ func (r *Request) keyAs(d *Dimension) string {
 	return r.Credentials.Key
 }
 
-// orKey replaces what the client sent to d by the key, unless it has the key already.
-func (r *Request) orKey(d *Dimension, sent string) string {
-	if key := r.keyAs(d); key != "" && !strings.HasSuffix(sent, r.Credentials.Key) {
-		return key
-	}
-	return sent
-}
-
 // IsKeyed reports whether an API key has authenticated the request, and some dimension may hold it.
 func (r *Request) IsKeyed() bool { return r.isKeyed }
-
-// Counted returns what limits count the value of dimension i under. All spellings of a key, such as "bearer KEY", give the same.
-func (r *Request) Counted(i int, value string) string {
-	if !r.isKeyed {
-		return value
-	}
-	return r.countedKey(i, value)
-}
-
-func (r *Request) countedKey(i int, value string) string {
-	d := &r.Rules.Dimensions[i]
-	key := r.keyAs(d)
-	isIgnored := r.assumed&(1<<i) != 0 || (d.trusted && !r.Trusted)
-	if key == "" || key == value || isIgnored || d.listed != nil {
-		return value
-	}
-	return d.Normalize(key)
-}
 
 // SentDimension is Dimension for templates, routing and the cache. It has an API key only if the client put it there, so a
 // template can't pass on a key that was sent elsewhere. It does not allocate.

@@ -342,7 +342,7 @@ func (r *Request) Value(d *Dimension) (v string) {
 		}
 	}
 	if r.isKeyed {
-		v = r.orKey(d, v)
+		v = cmp.Or(r.keyAs(d), v)
 	}
 	return d.orDefault(d.Normalize(v))
 }

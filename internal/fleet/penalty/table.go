@@ -2,6 +2,7 @@ package penalty
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -25,6 +26,8 @@ type Table struct {
 	dropped     uint64
 	feeds       []*Feed
 	unannounced []Record // These are this gateway's own changes, the oldest first.
+
+	localUntil atomic.Int64 // when the last record with the scope local is forgotten; a Time
 }
 
 // SetMaxBytes changes the memory limit. Lowering it lifts no penalty.
@@ -98,6 +101,31 @@ func (t *Table) Lift(rule *Rule, k Key, now Time) (wasActive bool) {
 	return wasActive
 }
 
+// MayHaveLocal reports whether some record may have the scope local. It takes no lock.
+func (t *Table) MayHaveLocal(now Time) bool { return int64(now) < t.localUntil.Load() }
+
+// Share moves a key's record from the time when its policy was local to the policy's present scope. A local policy hashes its
+// keys differently, so the record also moves from one hash to the other.
+func (t *Table) Share(rule *Rule, local, shared Key, now Time) {
+	if r, _ := t.Active(rule, local, now); r.Scope != "local" {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.latestLocked(rule, local, now)
+	if r.Scope != "local" { // Another request has moved it.
+		return
+	}
+	t.bytes -= r.bytes()
+	t.changes++
+	delete(t.records, r.ID)
+	r.Key = shared
+	r.Scope = rule.Scope
+	if t.mergeLocked(r, now) {
+		t.feedLocked(&r)
+	}
+}
+
 // changeLocked stores a change that this gateway has made, and has it shared and announced.
 func (t *Table) changeLocked(r Record, now Time) (stored bool) {
 	if !t.storeLocked(r, now) {
@@ -120,6 +148,9 @@ func (t *Table) storeLocked(r Record, now Time) (stored bool) {
 	}
 	if t.records == nil {
 		t.records = map[ID]*Record{}
+	}
+	if r.Scope == "local" {
+		t.localUntil.Store(max(t.localUntil.Load(), int64(r.Forget)))
 	}
 	t.records[r.ID] = &r
 	t.bytes += r.bytes()

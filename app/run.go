@@ -88,6 +88,11 @@ func serve(ctx context.Context, from origin, signals <-chan os.Signal, o Options
 	}
 
 	hangups := make(chan struct{}, 1)
+	reopens := make(chan os.Signal, 1)
+	for _, s := range system.ReopenSignals {
+		signal.Notify(reopens, s)
+	}
+	defer signal.Stop(reopens)
 	started := make(chan error, 1)
 	tasks := a.process.Tasks
 	tasks.Go(func() { started <- a.start() }) // startup may wait for a disk, and signals must not
@@ -100,7 +105,7 @@ func serve(ctx context.Context, from origin, signals <-chan os.Signal, o Options
 			a.process.Sockets.Started()
 			a.announce(o)
 			a.components.Run(ctx, tasks)
-			tasks.Go(func() { a.onHangups(ctx, hangups) })
+			tasks.Go(func() { a.onHangups(ctx, hangups, reopens) })
 		case <-ctx.Done():
 			return a.stopOn(signals, cancel)
 		case s := <-signals:
@@ -169,12 +174,7 @@ func (a *app) announce(o Options) {
 }
 
 // onHangups handles SIGHUP, and the signal that only reopens the log, until ctx ends.
-func (a *app) onHangups(ctx context.Context, hangups <-chan struct{}) {
-	reopens := make(chan os.Signal, 1)
-	for _, s := range system.ReopenSignals {
-		signal.Notify(reopens, s)
-	}
-	defer signal.Stop(reopens)
+func (a *app) onHangups(ctx context.Context, hangups <-chan struct{}, reopens <-chan os.Signal) {
 	for {
 		select {
 		case <-ctx.Done():

@@ -2,6 +2,7 @@ package counts
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -58,6 +59,9 @@ func (f *outlineFile) save() {
 			return
 		}
 		file := outlines{Policies: f.gateway.Policies.Outlines(), Release: release.Version}
+		if _, err := os.Stat(f.dir); err != nil && file.Policies == nil { // The release alone is no reason to create the directory.
+			return
+		}
 		content, _ := json.Marshal(file) // Strings and numbers always marshal.
 		if reflect.DeepEqual(file, f.saved) || statefile.Replace(filepath.Join(f.dir, outlinesFile), content) == nil {
 			f.conf = conf

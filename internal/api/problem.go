@@ -99,6 +99,9 @@ func ProblemOf(err error) *Problem {
 	case errors.Is(err, control.ErrAway), errors.Is(err, control.ErrRewound):
 		p.Status = http.StatusServiceUnavailable
 		p.Detail += "; nothing was changed"
+		if errors.Is(err, control.ErrRewound) {
+			p.Detail += ". Run weir control status for the next step"
+		}
 		p.retry = true
 	case errors.Is(err, control.ErrTooLarge):
 		p.Status = http.StatusRequestEntityTooLarge

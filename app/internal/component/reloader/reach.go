@@ -24,7 +24,8 @@ func (r *Reloader) CheckReach(w *api.Write) error {
 		return nil
 	}
 	return api.WrongReach(fmt.Sprintf("nothing was changed: the cluster has no shared control store, so the change would reach only %s. "+
-		"Give all gateways the same `control` section (`members`, `etcd` or `postgres`) and restart them, or make the change in their configuration files. "+
+		"Make the change in the gateways' configuration files, or share a store: give all gateways the same "+
+		"`control` section (`members`, `etcd` or `postgres`), restart them, and run weir control restore --force if they have stored changes. "+
 		"In an emergency, repeat the command on each gateway with `--local` (in the API, `?local=true`)", conf.Node.Name))
 }
 

@@ -126,7 +126,7 @@ func (h dataHome) linkAbove(place string) string {
 		named := absolutePath(dir)
 		parent := filepath.Dir(named)
 		// Links such as /home and /tmp belong to the operating system.
-		isOfSystem := dir != folder && parent == filepath.Dir(parent)
+		isOfSystem := (dir != folder || named == "/tmp") && parent == filepath.Dir(parent)
 		if !isOfSystem && isSymlink(named) && isWithin(realPath(named), place) {
 			return named
 		}

@@ -154,7 +154,7 @@ func (f *controlFleet) put(i int, name string) int {
 
 // policyOnRoute returns the policy that put sends.
 func policyOnRoute(route string) string {
-	return `{"dimensions": ["user"], "limit": 1, "window": "1h", "scope": "local", "routes": ["` + route + `"]}`
+	return `{"dimensions": ["user"], "when": "user != ''", "limit": 1, "window": "1h", "scope": "local", "routes": ["` + route + `"]}`
 }
 
 // create repeats put until it succeeds.

@@ -85,7 +85,7 @@ func TestLongControlMoveAndMisfit(t *testing.T) {
 	odd := f.nodes[2]
 	odd.rewrite(t, "name: counted", "name: renamed")
 	odd.ctl(t, "reload", 0)
-	f.nodes[0].api("PUT", "/api/v1/policies/p-a", `{"dimensions": ["counted"], "limit": 7}`, 200)
+	f.nodes[0].api("PUT", "/api/v1/policies/p-a", `{"dimensions": ["counted"], "when": "counted != ''", "limit": 7}`, 200)
 	f.create(0, "b")
 	f.agree()
 	f.has("a", "b")

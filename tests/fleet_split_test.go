@@ -95,7 +95,8 @@ func (f *fleet) together() bool {
 // countedPolicy is a limit in which nothing comes back: what nodes have told each other can be compared with what clients were given.
 const countedLimit = 4200
 
-var splitPolicies = gossipPolicy + fmt.Sprintf(`  - {name: counted, dimensions: [counted], algorithm: fixed_window, limit: %d, window: 8760h, scope: cluster}
+var splitPolicies = gossipPolicy + fmt.Sprintf(`  - {name: counted, when: 'counted != ""', dimensions: [counted],
+     algorithm: fixed_window, limit: %d, window: 8760h, scope: cluster}
 `, countedLimit)
 
 // counted is what is left of the counted limit, as node i sees it.

@@ -148,7 +148,7 @@ const fleetRate, fleetBurst = 400, 80
 
 var fleetPolicy = fmt.Sprintf(`
 policies:
-  - {name: shared, dimensions: [user], algorithm: token_bucket, limit: %d, window: 1s, burst: %d, scope: cluster}
+  - {name: shared, when: 'user != ""', dimensions: [user], algorithm: token_bucket, limit: %d, window: 1s, burst: %d, scope: cluster}
 `, fleetRate, fleetBurst)
 
 // gossipPolicy is fleetPolicy for gateways that never wait for each other.

@@ -22,8 +22,10 @@ func TestFleetTraffic(t *testing.T) {
 		nw := newNetwork(t, n)
 		f := startFleet(t, n, nw, fmt.Sprintf(`
 policies:
-  - {name: one, dimensions: [user], algorithm: token_bucket, limit: %d, window: 1s, burst: %d, scope: cluster, sharing: approximate}
-  - {name: many, dimensions: [counted], algorithm: token_bucket, limit: 5, window: 1s, burst: 5, scope: cluster, sharing: approximate}
+  - {name: one, when: 'user != ""', dimensions: [user],
+     algorithm: token_bucket, limit: %d, window: 1s, burst: %d, scope: cluster, sharing: approximate}
+  - {name: many, when: 'counted != ""', dimensions: [counted],
+     algorithm: token_bucket, limit: 5, window: 1s, burst: 5, scope: cluster, sharing: approximate}
 `, fleetRate, fleetBurst))
 		many := make([]string, 100)
 		for i := range many {

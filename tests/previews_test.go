@@ -166,7 +166,7 @@ func TestExemptions(t *testing.T) {
 
 func TestALocalKeyIsOneItemForTheFleet(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 3, nil, "policies: [{name: rate, dimensions: [user], limit: 1, window: 1h}]\n").nodes
+	nodes := startFleet(t, 3, nil, "policies: [{name: rate, dimensions: [user], limit: 1, window: 1h, scope: local}]\n").nodes
 	for _, w := range nodes[1:] {
 		for range 4 {
 			fetch(t, "GET", w.url("/"), "", "X-User: ada")

@@ -41,7 +41,7 @@ routes:
   - {name: quota, match: {path: /quota}, pool: api}
   - {name: redis, match: {path: /redis}, pool: api}
 policies:
-  - {name: local, routes: [local], dimensions: [user_id], limit: 1000000, window: 1s}
+  - {name: local, routes: [local], dimensions: [user_id], limit: 1000000, window: 1s, scope: local}
   - {name: rate, routes: [rate], dimensions: [user_id], limit: 1000, window: 1s, scope: cluster}
   - {name: quota, routes: [quota], dimensions: [user_id], algorithm: quota, limit: 1000000000, window: month, scope: cluster}
   - {name: redis, routes: [redis], dimensions: [user_id], algorithm: quota, limit: 1000000000, window: month, scope: strict, on_outage: closed}

@@ -192,6 +192,8 @@ func defaultCell(f *field) string {
 		return "`auto`"
 	case f.auto == autoListed:
 		return "`auto` (`" + f.def + "`)"
+	case f.key == "scope" && f.def != "":
+		return "`default_scope`"
 	case f.unless != "":
 		return "**required** without `" + f.unless + "`"
 	case f.required:

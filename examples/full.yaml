@@ -243,7 +243,7 @@ pools:                          # groups of endpoints that serve requests
   #  buffer_requests: false     # if true, weir reads each request body before it takes a permit, and sends it with Content-Length (docs/proxying.md)
   #  connections:               # connections to each endpoint
   #    max: 1024                # maximum open connections and requests in flight; further requests wait in the queue
-  #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope
+  #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope, or else default_scope
   #    tunnels: 10000           # maximum additional connections that don't hold a permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
   #    queue: auto              # maximum queued requests for the pool; overrides backpressure.queue.max_length. auto is that, or 10000. 0 disables queueing
   #    queue_timeout: auto      # maximum wait before a 503; overrides backpressure.queue.max_wait

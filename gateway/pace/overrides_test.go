@@ -97,7 +97,7 @@ func TestLinkIsDividedLikeTheOracle(t *testing.T) {
 					w.t.Errorf("got the view %+v", w.view(0))
 				}
 			}
-			t.Run("local", func(t *testing.T) { simulate(t, 1, 1, goldRule(l.gold), test) })
+			t.Run("local", func(t *testing.T) { simulate(t, 1, 1, "scope: local, "+goldRule(l.gold), test) })
 			t.Run("cluster", func(t *testing.T) { simulate(t, 1, 3, "scope: cluster, "+goldRule(l.gold), test) })
 		})
 	}
@@ -182,7 +182,7 @@ func TestOnlyAnOverrideHasALimit(t *testing.T) {
 
 func TestGuaranteeBesideManySlowFlows(t *testing.T) {
 	for _, free := range []int{200, 1000} {
-		simulate(t, 1, 1, `total_download: 1MiB, overrides: [{when: 'tenant == "gold"', weight: 4, guarantee: 256KiB}]`, func(w *world) {
+		simulate(t, 1, 1, `scope: local, total_download: 1MiB, overrides: [{when: 'tenant == "gold"', weight: 4, guarantee: 256KiB}]`, func(w *world) {
 			for i := range free {
 				w.start(client{tenant: fmt.Sprint(i), at: []int{0}})
 			}

@@ -278,7 +278,7 @@ func TestRuleIsEditedAtOneGatewayFirst(t *testing.T) {
 }
 
 func TestRunningBodiesFollowTheScope(t *testing.T) {
-	const local = "download: 6MiB, total_download: 6MiB"
+	const local = "scope: local, download: 6MiB, total_download: 6MiB"
 	simulate(t, 1, 3, local, func(w *world) {
 		w.everywhere("a")
 		w.everywhere("b")
@@ -305,7 +305,7 @@ func TestRunningBodiesFollowTheScope(t *testing.T) {
 }
 
 func TestLocalTotalBesideLightRequests(t *testing.T) {
-	simulate(t, 1, 1, "download: 6MiB, total_download: 6MiB", func(w *world) {
+	simulate(t, 1, 1, "scope: local, download: 6MiB, total_download: 6MiB", func(w *world) {
 		for i := range 2048 {
 			w.start(client{tenant: fmt.Sprint(i), at: []int{0}, size: kib, pause: time.Second})
 		}
@@ -315,7 +315,7 @@ func TestLocalTotalBesideLightRequests(t *testing.T) {
 }
 
 func TestLocalTotalWithShortFilesInTurn(t *testing.T) {
-	simulate(t, 1, 1, "download: 6MiB, total_download: 6MiB", func(w *world) {
+	simulate(t, 1, 1, "scope: local, download: 6MiB, total_download: 6MiB", func(w *world) {
 		w.everywhere("long")
 		w.start(client{tenant: "short", at: []int{0}, size: 4 * kib, pause: time.Millisecond})
 		w.expect(2*time.Second, rates{"long": 3 * mib, "short": 3 * mib})

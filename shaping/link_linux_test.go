@@ -2,18 +2,30 @@
 
 package shaping
 
-import "testing"
+import (
+	"net"
+	"testing"
+)
 
-func TestParseNetDev(t *testing.T) {
-	totals, err := parseNetDev("Inter-|   Receive\n face |bytes\n" +
-		"    lo: 5 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0\n" +
-		"  eth0:12345678901 2 0 0 0 0 0 0 77 3 0 0 0 0 0 0\n")
-	if err != nil || len(totals) != 2 || !totals["lo"].loopback || totals["eth0"] != (linkBytes{received: 12345678901, sent: 77}) {
-		t.Error(totals, err)
+func TestLoopbackCountsADatagram(t *testing.T) {
+	receiver, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, text := range []string{"eth0: 1 2", "eth0: x 0 0 0 0 0 0 0 1"} {
-		if _, err := parseNetDev(text); err == nil {
-			t.Errorf("%q was accepted", text)
+	defer receiver.Close()
+	loopback := func() linkBytes {
+		totals, err := readInterfaces()
+		if err != nil || !totals["lo"].loopback {
+			t.Fatalf("readInterfaces() = %v, %v; want a loopback interface", totals, err)
 		}
+		return totals["lo"]
+	}
+
+	const size = 1000
+	before := loopback()
+	receiver.WriteTo(make([]byte, size), receiver.LocalAddr())
+	receiver.ReadFrom(make([]byte, size))
+	if after := loopback(); after.sent < before.sent+size || after.received < before.received+size {
+		t.Errorf("%d bytes took the totals from %+v to %+v", size, before, after)
 	}
 }

@@ -7,13 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"weir/internal/base/mono"
 	"weir/internal/base/system"
@@ -33,13 +35,15 @@ const memoryEvery = 500 * time.Millisecond
 //
 // Cgroups are discovered once; their limits are reread each time. Memory is read twice a second.
 type Machine struct {
-	root   fs.FS
-	self   func() (time.Duration, error) // CPU time of this process
-	procs  func() int                    // CPUs that it can use at once
-	golang func() goMemory
+	root    fs.FS
+	proc    procfs.FS
+	process procfs.Proc
+	self    func() (time.Duration, error) // CPU time of this process
+	procs   func() int                    // CPUs that it can use at once
+	golang  func() goMemory
 
 	cpu, memory hierarchy
-	groupsErr   error
+	openErr     error // reason why /proc or the cgroups can't be read
 
 	own     cpuUse
 	spent   map[string]cpuUse // by directory of a group with a quota, as last read
@@ -61,15 +65,27 @@ type cpuUse struct {
 	throttled uint64
 }
 
-// NewMachine returns a Machine that reads below root; nil means "/".
-func NewMachine(root fs.FS) *Machine {
-	if root == nil {
-		root = os.DirFS("/")
-	}
-	m := &Machine{root: root, self: system.CPUTime, golang: readGoMemory, spent: map[string]cpuUse{}}
+// NewMachine returns a reader of this system.
+func NewMachine() *Machine { return newMachineAt("/") }
+
+// newMachineAt returns a Machine that reads below the directory root.
+func newMachineAt(root string) *Machine {
+	m := &Machine{root: os.DirFS(root), self: system.CPUTime, golang: readGoMemory, spent: map[string]cpuUse{}}
 	m.procs = func() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
-	m.cpu, m.memory, m.groupsErr = findGroups(root)
+	m.openErr = m.open(path.Join(root, "proc"))
 	return m
+}
+
+// open finds this process and its cgroups in the proc file system at dir.
+func (m *Machine) open(dir string) (err error) {
+	if m.proc, err = procfs.NewFS(dir); err != nil {
+		return err
+	}
+	if m.process, err = m.proc.Self(); err != nil {
+		return err
+	}
+	m.cpu, m.memory, err = findGroups(m.process)
+	return err
 }
 
 // Read returns CPU utilization since the last call, and current memory utilization. The first call has no CPU reading.
@@ -83,8 +99,8 @@ func (m *Machine) Read(now mono.Time) (cpu, memory Reading) {
 
 // readCPU is the share of the CPU it may use that was used since the last call.
 func (m *Machine) readCPU(now mono.Time) (float64, error) {
-	if m.groupsErr != nil {
-		return 0, m.groupsErr
+	if m.openErr != nil {
+		return 0, m.openErr
 	}
 	usage, err := m.self()
 	if err != nil {
@@ -191,17 +207,12 @@ func (m *Machine) groupCPU(dir string) (g cpuUse, err error) {
 
 // readMemory is the share in use of the memory that may be used.
 func (m *Machine) readMemory() (float64, error) {
-	if m.groupsErr != nil {
-		return 0, m.groupsErr
+	if m.openErr != nil {
+		return 0, m.openErr
 	}
-	text, err := fs.ReadFile(m.root, "proc/meminfo")
+	total, available, err := ReadHostMemory(m.proc)
 	if err != nil {
 		return 0, err
-	}
-	total, err1 := kilobytes(string(text), "MemTotal:")
-	available, err2 := kilobytes(string(text), "MemAvailable:")
-	if err := errors.Join(err1, err2); err != nil || total == 0 {
-		return 0, errors.Join(errors.New("proc/meminfo does not report the total memory"), err)
 	}
 	g := m.golang()
 	worst, limited := 0.0, false
@@ -226,15 +237,14 @@ func (m *Machine) readMemory() (float64, error) {
 	if limited {
 		return worst, nil
 	}
-	status, err := fs.ReadFile(m.root, "proc/self/status")
+	status, err := m.process.NewStatus()
 	if err != nil {
 		return 0, err
 	}
-	rss, err := kilobytes(string(status), "VmRSS:")
-	if err != nil {
-		return 0, fmt.Errorf("proc/self/status: %w", err)
+	if status.VmRSS == 0 {
+		return 0, errors.New("/proc/self/status does not report VmRSS")
 	}
-	used := without(rss, g.garbage)
+	used := without(status.VmRSS, g.garbage)
 	return max(worst, float64(used)/float64(max(1, used+available))), nil
 }
 
@@ -254,8 +264,7 @@ func (m *Machine) MemoryLimit() (bytes int64, limited bool) {
 
 // TotalMemory returns the machine's memory in bytes, or 0 if that is not known.
 func (m *Machine) TotalMemory() int64 {
-	text, _ := fs.ReadFile(m.root, "proc/meminfo")
-	total, _ := kilobytes(string(text), "MemTotal:")
+	total, _, _ := ReadHostMemory(m.proc)
 	return int64(total)
 }
 
@@ -342,22 +351,18 @@ func inFile(dir, name string, err error) error {
 // without is a-b, 0 if b is more.
 func without(a, b uint64) uint64 { return a - min(a, b) }
 
-// findGroups returns the control groups that this process is in: where they are mounted says /proc/self/mountinfo, which ones /proc/self/cgroup. A
-// controller is in one hierarchy only: in v1 if listed there, else in v2. A kernel without control groups has neither.
-func findGroups(root fs.FS) (cpu, memory hierarchy, err error) {
-	groups, err1 := fs.ReadFile(root, "proc/self/cgroup")
-	mounts, err2 := fs.ReadFile(root, "proc/self/mountinfo")
-	if errors.Is(err1, fs.ErrNotExist) || errors.Is(err2, fs.ErrNotExist) {
+// findGroups returns the cgroups that a process is in. A controller is in one hierarchy only: in v1 if it is listed there,
+// and otherwise in v2. A kernel without cgroups has neither.
+func findGroups(process procfs.Proc) (cpu, memory hierarchy, err error) {
+	groups, groupsErr := process.Cgroups()
+	mounts, mountsErr := process.MountInfo()
+	if errors.Is(groupsErr, fs.ErrNotExist) || errors.Is(mountsErr, fs.ErrNotExist) {
 		return cpu, memory, nil
 	}
-	if err := errors.Join(err1, err2); err != nil {
-		return cpu, memory, err
+	if err := errors.Join(groupsErr, mountsErr); err != nil {
+		return cpu, memory, fmt.Errorf("find the cgroups: %w", err)
 	}
-	paths, err := parseGroups(string(groups))
-	if err != nil {
-		return cpu, memory, fmt.Errorf("proc/self/cgroup: %w", err)
-	}
-	points := parseMounts(string(mounts))
+	paths, points := groupPaths(groups), mountPoints(mounts)
 	return hierarchyOf("cpu", paths, points), hierarchyOf("memory", paths, points), nil
 }
 
@@ -378,20 +383,18 @@ func hierarchyOf(controller string, paths map[string]string, points map[string]m
 	return hierarchy{v1: v1, dirs: point.upFrom(group)}
 }
 
-// parseGroups returns the path of the group by controller, "" for v2, from lines such as "4:memory:/a/b" and "0::/a/b".
-func parseGroups(text string) (map[string]string, error) {
+// groupPaths returns the path of each controller's cgroup. That of v2 has the key "".
+func groupPaths(groups []procfs.Cgroup) map[string]string {
 	paths := map[string]string{}
-	for line := range strings.Lines(text) {
-		line = strings.TrimSuffix(line, "\n")
-		parts := strings.SplitN(line, ":", 3)
-		if len(parts) != 3 || !strings.HasPrefix(parts[2], "/") {
-			return nil, fmt.Errorf("%.80q is not in the format id:controllers:/path", line)
+	for _, group := range groups {
+		if len(group.Controllers) == 0 {
+			paths[""] = group.Path
 		}
-		for controller := range strings.SplitSeq(parts[1], ",") {
-			paths[controller] = parts[2]
+		for _, controller := range group.Controllers {
+			paths[controller] = group.Path
 		}
 	}
-	return paths, nil
+	return paths
 }
 
 // mountPoint is where a part of a hierarchy is to be seen: root of it at dir.
@@ -412,31 +415,17 @@ func (p mountPoint) upFrom(group string) []string {
 	return append(dirs, path.Join(".", top))
 }
 
-// parseMounts returns the mounts of control groups by controller, "" for v2, from lines such as
-// "32 31 0:29 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu" (proc_pid_mountinfo(5)). Other lines, and such as it does not understand, are left out;
-// of two mounts the first counts.
-func parseMounts(text string) map[string]mountPoint {
+// mountPoints returns each controller's first mount. That of v2 has the key "".
+func mountPoints(mounts []*procfs.MountInfo) map[string]mountPoint {
 	points := map[string]mountPoint{}
-	add := func(controller string, p mountPoint) {
-		if _, ok := points[controller]; !ok {
-			points[controller] = p
-		}
-	}
-	for line := range strings.Lines(text) {
-		left, right, ok := strings.Cut(line, " - ")
-		l, r := strings.Fields(left), strings.Fields(right)
-		if !ok || len(l) < 5 || len(r) < 3 {
-			continue
-		}
-		p := mountPoint{unescape(l[3]), unescape(l[4])}
-		switch r[0] {
+	for _, mount := range slices.Backward(mounts) {
+		point := mountPoint{unescape(mount.Root), unescape(mount.MountPoint)}
+		switch mount.FSType {
 		case "cgroup2":
-			add("", p)
+			points[""] = point
 		case "cgroup":
-			for option := range strings.SplitSeq(r[2], ",") {
-				if option != "" {
-					add(option, p)
-				}
+			for controller := range mount.SuperOptions {
+				points[controller] = point
 			}
 		}
 	}
@@ -481,24 +470,4 @@ func parseFlat(text string) (map[string]uint64, error) {
 		}
 	}
 	return m, nil
-}
-
-// valueOf returns what stands behind a name at the start of a line, "" if nowhere.
-func valueOf(text, name string) string {
-	for line := range strings.Lines(text) {
-		if rest, ok := strings.CutPrefix(line, name); ok {
-			return strings.TrimSpace(rest)
-		}
-	}
-	return ""
-}
-
-// kilobytes returns, in bytes, a figure such as "MemTotal:  24684084 kB".
-func kilobytes(text, name string) (uint64, error) {
-	value := valueOf(text, name)
-	n, err := strconv.ParseUint(strings.TrimSuffix(value, " kB"), 10, 64)
-	if err != nil || n > math.MaxUint64>>10 {
-		return 0, fmt.Errorf("%s %.80q", name, value)
-	}
-	return n << 10, nil
 }

@@ -3,41 +3,43 @@
 package shaping
 
 import (
-	"io/fs"
+	"errors"
 	"math"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"weir/internal/base/mono"
 	"weir/internal/base/system"
 )
 
-// recorded is a copy of a recorded tree that a test may change.
-func recorded(t *testing.T, name string) fstest.MapFS {
+// recorded returns the directory of a copy of a recorded tree, which a test may change.
+func recorded(t *testing.T, name string) string {
 	t.Helper()
-	tree, from := fstest.MapFS{}, os.DirFS("testdata/load/"+name)
-	err := fs.WalkDir(from, ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		text, err := fs.ReadFile(from, path)
-		tree[path] = &fstest.MapFile{Data: text}
-		return err
-	})
+	tree := t.TempDir()
+	self := filepath.Join(tree, "proc/self")
+	err := errors.Join(
+		os.CopyFS(tree, os.DirFS("testdata/load/"+name)),
+		os.Rename(self, filepath.Join(tree, "proc/7")),
+		os.Symlink("7", self),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return tree
 }
 
-func set(tree fstest.MapFS, path, text string) { tree[path] = &fstest.MapFile{Data: []byte(text)} }
+func set(tree, path, text string) {
+	if err := os.WriteFile(filepath.Join(tree, path), []byte(text), 0o600); err != nil {
+		panic(err)
+	}
+}
 
 // at is a machine over a tree, whose process has used so much CPU and may use two at once.
-func at(tree fs.FS, own *time.Duration) *Machine {
-	m := NewMachine(tree)
+func at(tree string, own *time.Duration) *Machine {
+	m := newMachineAt(tree)
 	m.self = func() (time.Duration, error) { return *own, nil }
 	m.procs = func() int { return 2 }
 	m.golang = func() goMemory { return goMemory{} }
@@ -110,7 +112,7 @@ func TestVersion1(t *testing.T) {
 	set(tree, "sys/fs/cgroup/cpu,cpuacct/cpu.stat", "nr_throttled 2\n")
 	cpu, _ = m.Read(3 * tick)
 	want(t, "throttled", cpu, 1)
-	delete(tree, "sys/fs/cgroup/cpu,cpuacct/cpuacct.usage")
+	os.Remove(filepath.Join(tree, "sys/fs/cgroup/cpu,cpuacct/cpuacct.usage"))
 	own += 10 * time.Millisecond
 	cpu, _ = m.Read(4 * tick)
 	want(t, "a group that does not count", cpu, 0.2)
@@ -160,10 +162,10 @@ func TestUnreadable(t *testing.T) {
 	wantUnread(t, "cpu", cpu, "pod1/cpu.max")
 	wantUnread(t, "memory", memory, "pod1/memory.max")
 
-	m = at(fstest.MapFS{}, &own)
+	m = at(t.TempDir(), &own)
 	m.Read(tick)
 	_, memory = m.Read(9 * tick)
-	wantUnread(t, "no /proc", memory, "proc/meminfo")
+	wantUnread(t, "no /proc", memory, "/proc")
 
 	f := func(path, text, cpuError, memoryError string) {
 		t.Helper()
@@ -179,10 +181,10 @@ func TestUnreadable(t *testing.T) {
 			wantUnread(t, path, memory, memoryError)
 		}
 	}
-	f("proc/self/cgroup", "nonsense", "proc/self/cgroup", "proc/self/cgroup")
+	f("proc/self/cgroup", "nonsense", "find the cgroups", "find the cgroups")
 	f("proc/self/status", "VmRSS: many\n", "", "VmRSS")
 	f("proc/meminfo", "MemTotal: 0 kB\nMemAvailable: 0 kB\n", "", "does not report the total")
-	f("proc/meminfo", "MemTotal: 5 kB\n", "", "MemAvailable")
+	f("proc/meminfo", "MemTotal: 5 kB\n", "", "available memory")
 }
 
 // TestGoMemoryLimit: what the collector can free does not count where it will be freed in time.
@@ -201,7 +203,7 @@ func TestGoMemoryLimit(t *testing.T) {
 }
 
 func TestThisMachine(t *testing.T) {
-	m := NewMachine(nil)
+	m := NewMachine()
 	m.Read(mono.Now())
 	for start, _ := system.CPUTime(); ; {
 		if used, err := system.CPUTime(); err != nil || used > start+20*time.Millisecond {

@@ -4,7 +4,6 @@ package shaping
 
 import (
 	"errors"
-	"io/fs"
 	"runtime"
 	"time"
 
@@ -23,8 +22,8 @@ type Machine struct {
 	known bool          // there was one
 }
 
-// NewMachine returns a reader of this system; the root has no meaning here.
-func NewMachine(fs.FS) *Machine { return &Machine{} }
+// NewMachine returns a reader of this system.
+func NewMachine() *Machine { return &Machine{} }
 
 // Read returns CPU utilization since the last call, and current memory utilization. The first call has no CPU reading.
 func (m *Machine) Read(now mono.Time) (cpu, memory Reading) {

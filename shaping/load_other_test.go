@@ -15,7 +15,7 @@ import (
 
 func TestPortableMachine(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	m := NewMachine(nil)
+	m := NewMachine()
 	cpu, memory := m.Read(0)
 	if !errors.Is(cpu.Err, errFirst) || !errors.Is(memory.Err, errNoMemoryLimit) {
 		t.Fatalf("first reading: %+v, %+v", cpu, memory)

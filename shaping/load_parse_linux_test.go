@@ -49,50 +49,32 @@ func TestUpFrom(t *testing.T) {
 }
 
 func TestMounts(t *testing.T) {
-	got := parseMounts("nonsense\n1 2 0:1 / /a\\040b rw shared:1 master:2 - cgroup2 x rw\n" +
+	tree := recorded(t, "none")
+	set(tree, "proc/self/cgroup", "2:cpu,cpuacct:/r/a:b\n0::/u\n")
+	set(tree, "proc/self/mountinfo", "1 2 0:1 / /a\\040b rw shared:1 master:2 - cgroup2 x rw\n"+
 		"1 2 0:1 / /later rw - cgroup2 x rw\n1 2 0:1 /r /v1 rw - cgroup x rw,cpu,cpuacct\n1 2 0:1 / /y rw - ext4 x rw,memory\n")
-	if got[""] != (mountPoint{"/", "/a b"}) || got["cpu"] != (mountPoint{"/r", "/v1"}) {
-		t.Errorf("%v", got)
+	m := newMachineAt(tree)
+	if want := []string{"v1/a:b", "v1"}; !m.cpu.v1 || !slices.Equal(m.cpu.dirs, want) {
+		t.Errorf("the CPU's cgroups are %+v, want %q in v1", m.cpu, want)
 	}
-	if p, ok := got["memory"]; ok {
-		t.Errorf("memory at %v", p)
-	}
-}
-
-func TestGroups(t *testing.T) {
-	got, err := parseGroups("4:memory:/m\n2:cpu,cpuacct:/a:b/c\n0::/u\n")
-	if err != nil || got["memory"] != "/m" || got["cpu"] != "/a:b/c" || got["cpuacct"] != "/a:b/c" || got[""] != "/u" {
-		t.Errorf("%v, %v", got, err)
-	}
-	for _, bad := range []string{"x", "1:cpu", "1:cpu:relative", "\n"} {
-		if got, err := parseGroups(bad); err == nil {
-			t.Errorf("%q: got %v, want an error", bad, got)
-		}
+	if want := []string{"a b/u", "a b"}; m.memory.v1 || !slices.Equal(m.memory.dirs, want) {
+		t.Errorf("the memory's cgroups are %+v, want %q in v2", m.memory, want)
 	}
 }
 
 // FuzzParsers: nothing that the kernel could say panics, and what is understood is an amount.
 func FuzzParsers(f *testing.F) {
-	for _, s := range []string{"max 100000", "50000 100000", "usage_usec 5\n", "MemTotal: 5 kB\n",
-		"0::/a/b\n4:memory:/x", "1 2 0:1 / /sys rw - cgroup2 x rw\n", "1 2 0:1 / /sys rw - cgroup x rw,cpu\n", "18446744073709551615 1"} {
-		f.Add(s, "0-3")
+	for _, s := range []string{"max 100000", "50000 100000", "usage_usec 5\n", "18446744073709551615 1", "/a/b"} {
+		f.Add(s, "/a")
 	}
-	f.Add("0::/a/b\n4:memory:/x", "1 2 0:1 / /sys rw - cgroup2 x rw\n1 2 0:1 / /mem rw - cgroup x rw,memory\n")
-	f.Fuzz(func(t *testing.T, text, other string) {
+	f.Fuzz(func(t *testing.T, text, root string) {
 		if v, err := parseCPUMax(text); err == nil && !(v >= 0 && v <= math.MaxFloat64) {
 			t.Errorf("%q allows %v", text, v)
 		}
 		_, _ = parseFlat(text)
-		if n, err := kilobytes(text, "MemTotal:"); err == nil && n%1024 != 0 {
-			t.Errorf("%d bytes", n)
-		}
-		groups, _ := parseGroups(text)
-		mounts := parseMounts(other)
-		for _, c := range []string{"cpu", "memory"} {
-			for _, dir := range hierarchyOf(c, groups, mounts).dirs {
-				if dir == "" || dir[0] == '/' {
-					t.Errorf("directory %q", dir)
-				}
+		for _, dir := range (mountPoint{root, "/sys"}).upFrom("/" + text) {
+			if dir == "" || dir[0] == '/' {
+				t.Errorf("directory %q", dir)
 			}
 		}
 	})

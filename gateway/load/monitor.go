@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -158,7 +157,7 @@ type installed struct {
 
 // NewMonitor returns a monitor that measures nothing until Install.
 func NewMonitor(log *slog.Logger) *Monitor {
-	m := &Monitor{log: log, peers: peers{reports: map[uint64]report{}}, host: newHost(os.DirFS("/"))}
+	m := &Monitor{log: log, peers: peers{reports: map[uint64]report{}}, host: newHost("/proc")}
 	m.current.Store(&installed{})
 	return m
 }
@@ -178,7 +177,7 @@ func (m *Monitor) Install(s *Settings, pools []*Pool) {
 	}
 	if s.enabled {
 		if m.degrader == nil {
-			m.machine = shaping.NewMachine(nil)
+			m.machine = shaping.NewMachine()
 			m.degrader, _ = shaping.NewDegrader(nil)
 		}
 		err = errors.Join(err, m.degrader.Reshape(s.levels))

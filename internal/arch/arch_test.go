@@ -57,7 +57,7 @@ var floors = map[string][]string{
 	"internal/fleet/bandwidth":      {"internal/base/mono", "internal/capacity/htb"},
 	"internal/fleet/penalty":        {},
 	"internal/base/identity":        {},
-	"internal/files/textfile":       {},
+	"internal/files/textfile":       {"golang.org/x"},
 	"internal/base/suggest":         {},
 	"internal/observe/event":        {},
 	"internal/observe/finding":      {},
@@ -153,7 +153,7 @@ var floors = map[string][]string{
 	"analytics":          {"internal/base/credential", "internal/base/backoff", "internal/files/statefile", "internal/fleet/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"internal/customer/stored": {"control", "internal/customer"},
-	"internal/customer/keycsv": {"config", "internal/customer", "internal/base/suggest"},
+	"internal/customer/keycsv": {"config", "internal/customer", "internal/base/suggest", "internal/files/textfile"},
 
 	"overlay": {"internal/settings/resolved", "internal/match/blocklist", "internal/base/credential", "internal/customer/stored", "internal/base/printable", "config", "control", "control/seal", "store"},
 
@@ -350,6 +350,9 @@ func root(t *testing.T) string {
 func allowed(imp string, may []string) bool {
 	if first, _, _ := strings.Cut(imp, "/"); imp != module && !under(imp, module) && !strings.Contains(first, ".") {
 		return true // the standard library
+	}
+	if imp == "github.com/prometheus/procfs" {
+		return true
 	}
 	ours, isOurs := strings.CutPrefix(imp, module+"/")
 	return slices.ContainsFunc(may, func(m string) bool {

@@ -5,11 +5,8 @@
 package hugepage
 
 import (
-	"bufio"
 	"encoding/binary"
-	"fmt"
 	"io"
-	"strings"
 	"sync/atomic"
 )
 
@@ -39,23 +36,6 @@ func (a *Advisor) NoteRequest() {
 type mapping struct {
 	start, end uint64
 	isCode     bool // Otherwise it is anonymous memory.
-}
-
-// readMappings returns the mappings of code and of anonymous memory, the lowest first.
-func readMappings(maps io.Reader) (all []mapping) {
-	for lines := bufio.NewScanner(maps); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		var m mapping
-		if _, err := fmt.Sscanf(lines.Text(), "%x-%x", &m.start, &m.end); err != nil || len(fields) < 5 {
-			continue
-		}
-		permissions, hasFile := fields[1], fields[4] != "0"
-		m.isCode = permissions == "r-xp" && hasFile
-		if m.isCode || permissions == "rw-p" && !hasFile {
-			all = append(all, m)
-		}
-	}
-	return all
 }
 
 // candidates returns the addresses of the huge pages to ask for. Those are all that fit into code, and the lowest of anonymous

@@ -4,11 +4,12 @@ import (
 	"context"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 	"unsafe"
+
+	"github.com/prometheus/procfs"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,7 +22,16 @@ c000600000-c004000000 ---p 00000000 00:00 0
 `
 
 func TestOnlyCodeAndDenseHeapAreCandidates(t *testing.T) {
-	got := candidates(readMappings(strings.NewReader(exampleMaps)), func(address uint64) bool { return address != 0xc000200000 })
+	dir := t.TempDir()
+	os.Mkdir(dir+"/7", 0o700)
+	os.WriteFile(dir+"/7/maps", []byte(exampleMaps), 0o600)
+	proc, _ := procfs.NewFS(dir)
+	process, _ := proc.Proc(7)
+	maps, err := process.ProcMaps()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := candidates(codeAndHeap(maps), func(address uint64) bool { return address != 0xc000200000 })
 	if want := []uint64{0x400000, 0x600000, 0xc000000000, 0xc000400000}; !slices.Equal(got, want) {
 		t.Errorf("the candidates are %x, want %x", got, want)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"weir/internal/base/backoff"
@@ -47,18 +48,34 @@ func (a *Advisor) awaitLoad(ctx context.Context) bool {
 
 // collapse ignores all errors, because small pages work as well.
 func collapse() {
-	mappings, err := os.Open("/proc/self/maps")
+	self, err := procfs.Self()
 	if err != nil {
 		return
 	}
-	defer mappings.Close()
+	mappings, err := self.ProcMaps()
+	if err != nil {
+		return
+	}
 	pagemap, err := os.Open("/proc/self/pagemap")
 	if err != nil {
 		return
 	}
 	defer pagemap.Close()
 	isDense := func(address uint64) bool { return isHalfResident(pagemap, address, uint64(os.Getpagesize())) }
-	for _, address := range candidates(readMappings(mappings), isDense) {
+	for _, address := range candidates(codeAndHeap(mappings), isDense) {
 		_, _, _ = unix.Syscall(unix.SYS_MADVISE, uintptr(address), size, unix.MADV_COLLAPSE)
 	}
+}
+
+// codeAndHeap returns the mappings of code and of anonymous memory, the lowest first.
+func codeAndHeap(maps []*procfs.ProcMap) (all []mapping) {
+	for _, m := range maps {
+		hasFile := m.Inode != 0
+		isCode := hasFile && *m.Perms == procfs.ProcMapPermissions{Read: true, Execute: true, Private: true}
+		isHeap := !hasFile && *m.Perms == procfs.ProcMapPermissions{Read: true, Write: true, Private: true}
+		if isCode || isHeap {
+			all = append(all, mapping{start: uint64(m.StartAddr), end: uint64(m.EndAddr), isCode: isCode})
+		}
+	}
+	return all
 }

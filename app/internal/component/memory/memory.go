@@ -28,7 +28,7 @@ type Limit struct {
 // New sets Go's memory limit from the cgroup or a small machine, unless GOMEMLIMIT has set it. Call it before any use of [config.Config.Budgets].
 func New(log *slog.Logger) *Limit {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		if bytes, limited := available(shaping.NewMachine(nil)); limited {
+		if bytes, limited := available(shaping.NewMachine()); limited {
 			debug.SetMemoryLimit((bytes >> 20 * goPercent / 100) << 20)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"weir/config"
 	"weir/internal/files/textfile"
@@ -86,8 +85,6 @@ func (r *policyReader) add(name string, open func() (io.ReadCloser, error)) {
 	switch {
 	case err != nil:
 		r.failed = append(r.failed, fmt.Errorf("%s: %w", name, err))
-	case !utf8.Valid(text): // JSON would carry replacement characters to the gateway
-		r.failed = append(r.failed, config.CheckBytes(name, text))
 	case taken && policy != "":
 		r.failed = append(r.failed, fmt.Errorf("%s: policy %s is also defined in %s: policy names must be unique", name, policy, twin))
 	default:

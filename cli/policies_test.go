@@ -194,7 +194,7 @@ func TestApplyReadsFiles(t *testing.T) {
 	f("", "no such file or directory", filepath.Join(dir, "none"))
 	f("", "no .yaml, .yml or .json files", t.TempDir())
 	f("b", "twin.txt: policy b is also defined in "+b, b, put("twin.txt", "name: b"))
-	f("", "latin.txt:2:4: the byte 0xfc is not UTF-8", put("latin.txt", "name: c\n# M\xfcller"))
+	f("", "latin.txt: line 2, column 4: the byte 0xfc is not UTF-8", put("latin.txt", "name: c\n# M\xfcller"))
 	f(" ", "", put("odd1.txt", "}{"), put("odd2.txt", "")) // the gateway says what is wrong
 }
 

@@ -19,7 +19,7 @@ func savedForms(text string) map[string]string {
 	little, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+crlf)))
 	big, _ := binary.Append(nil, binary.BigEndian, utf16.Encode([]rune("\ufeff"+crlf)))
 	return map[string]string{"plain": text, "BOM": "\ufeff" + crlf, "CR": strings.ReplaceAll(text, "\n", "\r"),
-		"UTF-16LE": string(little), "UTF-16BE": string(big), "UTF-16 unmarked": string(little[2:])}
+		"UTF-16LE": string(little), "UTF-16BE": string(big)}
 }
 
 func save(t *testing.T, dir, name, text string) string {

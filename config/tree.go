@@ -44,15 +44,6 @@ func readDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
 	return roots, faults.list
 }
 
-// CheckBytes returns the [Faults] of a file that has control characters or is not UTF-8.
-func CheckBytes(file string, data []byte) error {
-	var r yamltree.Reader
-	r.CheckBytes(data)
-	faults := &faultList{file: file}
-	faults.addProblems(&r)
-	return faults.err()
-}
-
 // walkMappings visits each mapping at and below node n, with the struct that it was decoded into. n was decoded into v.
 func walkMappings(n *yaml.Node, v reflect.Value, path string, visit func(n *yaml.Node, v reflect.Value, path string)) {
 	n, v = yamltree.Follow(n), reflect.Indirect(v)

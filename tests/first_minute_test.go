@@ -181,9 +181,7 @@ func TestStatusCommand(t *testing.T) {
 	term.run(status+" --token wrong", 1, "does not match any entry")
 	term.run("weir reload --admin "+w.addr("admin"), 1, "--token")
 	term.run("weir status --json --admin "+freeAddr(t), 1, `"ready": false`)
-	for _, mark := range []string{`\xef\xbb\xbf`, `\xff\xfe`} {
-		term.run(`WEIR_TOKEN=$'`+mark+token+` \r' `+status, 0, "redis is up")
-	}
+	term.run(`WEIR_TOKEN=$'\xef\xbb\xbf`+token+` \r' `+status, 0, "redis is up")
 
 	status += " --token " + token
 	term.run("redis-cli -u redis://"+redis.addr+" <<<$'config set maxmemory-policy volatile-lru\\nconfig set maxmemory 1'", 0)

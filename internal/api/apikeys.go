@@ -149,7 +149,7 @@ type Rotation struct {
 type APIKeyImport struct {
 	Plan   string `query:"plan" doc:"The plan for new customers whose rows don't specify one."`
 	DryRun bool   `query:"dry_run" doc:"Validate the CSV file without importing it."`
-	Body   []byte `body:"text" doc:"A CSV file with a 'customer' column and a 'key' or 'sha256' column. Optional columns are plan, name, scopes, expires and disabled."`
+	Body   []byte `body:"file" doc:"A CSV file with a 'customer' column and a 'key' or 'sha256' column. Optional columns are plan, name, scopes, expires and disabled."`
 
 	Columns       []string `query:"column" doc:"A column mapping in the form HEADING=ROLE or NUMBER=ROLE, such as owner=customer or state=ignore. Can be repeated."`
 	Update        bool     `query:"update" doc:"Apply the plans, scopes, names and earlier expiry dates in the CSV file, and revoke keys that the file marks as disabled."`

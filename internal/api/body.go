@@ -31,7 +31,7 @@ var yamlMedia = []string{
 // anyMedia allows every Content-Type.
 const anyMedia = "*/*"
 
-// read returns r's body as UTF-8, if it fits limit and has one of the media types.
+// read returns r's body, if it fits limit and has one of the media types.
 func read(w http.ResponseWriter, r *http.Request, limit int64, media []string) ([]byte, error) {
 	if err := checkMedia(w, r, media); err != nil {
 		return nil, err
@@ -70,13 +70,23 @@ func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error
 	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
 		return nil, bodyTooLarge(limit)
 	}
-	if err == nil {
-		body, err = textfile.Decode(body)
-	}
 	if err != nil {
-		return nil, BadRequest("The body could not be read: " + err.Error() + ".")
+		return nil, unreadableBody(err)
 	}
 	return body, nil
+}
+
+// asText decodes a request body.
+func asText(body []byte) ([]byte, error) {
+	text, err := textfile.Decode(body)
+	if err != nil {
+		return nil, unreadableBody(err)
+	}
+	return text, nil
+}
+
+func unreadableBody(err error) error {
+	return BadRequest("The body could not be read: " + err.Error() + ".")
 }
 
 // readAll allocates a small body of known length at once. A large one grows only as its bytes arrive.
@@ -92,6 +102,9 @@ func readAll(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error
 // readNothing accepts only an empty body or {}.
 func readNothing(w http.ResponseWriter, r *http.Request) error {
 	body, err := readAny(w, r, MaxJSON)
+	if err == nil {
+		body, err = asText(body)
+	}
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}

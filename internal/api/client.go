@@ -146,7 +146,7 @@ func (c *Client) encode(ctx context.Context, s *Spec, request reflect.Value) (*h
 		case f.in == inBody && f.name == "stream":
 			stream = v.Interface().(io.Reader)
 			header.Set("Content-Type", s.Media[0])
-		case f.in == inBody && f.name == "text":
+		case f.in == inBody && (f.name == "text" || f.name == "file"):
 			body = v.Bytes()
 			header.Set("Content-Type", s.Media[0])
 		case f.in == inBody && (v.Kind() != reflect.Pointer || !v.IsNil()):

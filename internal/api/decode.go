@@ -122,6 +122,13 @@ func (c *Call) decodeBody(request any, f field, v reflect.Value) error {
 	if err != nil {
 		return err
 	}
+	if f.name == "file" { // Its reader decodes it, and can say what a binary file is.
+		v.SetBytes(body)
+		return nil
+	}
+	if body, err = asText(body); err != nil {
+		return err
+	}
 	if f.name == "text" {
 		v.SetBytes(body)
 		return nil

@@ -12,7 +12,7 @@
 //	Limit uint64     `query:"limit" default:"100" min:"1"` // also string, []string and bool; enum:"a,b" lists the values
 //	Rest  url.Values `query:"*"`                         // all parameters, unchecked
 //	Tag   string     `header:"If-Match"`
-//	Body  T          `body:"json"`                       // strict JSON; body:"text" is a []byte in UTF-8
+//	Body  T          `body:"json"`                       // strict JSON; body:"text" is a []byte in UTF-8, and body:"file" one as it was sent
 //
 // An endpoint with query fields refuses unknown parameters, so that a misspelled dry_run commits nothing. Every endpoint
 // takes note. A request without a body field accepts only an empty body or {}.

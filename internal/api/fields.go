@@ -23,7 +23,7 @@ const allParameters = "*"
 type field struct {
 	reflect.StructField
 	in   string
-	name string // for a body: json, text or stream
+	name string // for a body: json, text, file or stream
 }
 
 // fieldsOf returns the tagged fields of a request type, including those of embedded structs.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -59,8 +58,8 @@ func (r *Reader) PlainText(data []byte) ([]byte, bool) {
 		return nil, false
 	}
 	data, err := textfile.Decode(data)
-	if err != nil {
-		r.add(Start, "%v", err)
+	if notText, ok := errors.AsType[*textfile.Error](err); ok {
+		r.add(Place{Line: notText.Line, Col: notText.Column}, "%s", notText.Problem)
 		return nil, false
 	}
 	if bytes.IndexByte(data, '\r') >= 0 {
@@ -74,12 +73,12 @@ func (r *Reader) parse(data []byte, advice Advice) *yaml.Node {
 	if !ok {
 		return nil
 	}
-	if json.Valid(data) && utf8.Valid(data) {
+	if json.Valid(data) {
 		if root := (&jsonReader{data, Start}).next(); !IsNull(root) {
 			return root
 		}
 	}
-	if !r.CheckBytes(data) {
+	if !r.checkControls(data) {
 		return nil
 	}
 	r.Lines = CountLines(data)
@@ -118,10 +117,10 @@ func (r *Reader) Documents(data []byte) []*yaml.Node {
 	if !ok {
 		return nil
 	}
-	if json.Valid(data) && utf8.Valid(data) {
+	if json.Valid(data) {
 		return []*yaml.Node{(&jsonReader{data, Start}).next()}
 	}
-	if !r.CheckBytes(data) {
+	if !r.checkControls(data) {
 		return nil
 	}
 	r.Lines = CountLines(data)

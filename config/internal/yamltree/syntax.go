@@ -11,9 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// CheckBytes records every line that holds a control byte, and the first byte that is not UTF-8. It reports whether
-// there is none.
-func (r *Reader) CheckBytes(data []byte) bool {
+// checkControls records every line that holds a control character. It reports whether there is none.
+func (r *Reader) checkControls(data []byte) bool {
 	ok, line := true, 1
 	for rest := data; len(rest) > 0; line++ {
 		text, after, _ := bytes.Cut(rest, []byte("\n"))
@@ -22,10 +21,6 @@ func (r *Reader) CheckBytes(data []byte) bool {
 		for len(text) > 0 {
 			col++
 			c, n := utf8.DecodeRune(text)
-			if c == utf8.RuneError && n == 1 {
-				r.add(Place{line, col}, "the byte 0x%02x is not UTF-8: save the file as UTF-8", text[0])
-				return false
-			}
 			if (c < ' ' && c != '\t') || c == 0x7f {
 				r.add(Place{line, col}, "the control character %U is not allowed: remove it", c)
 				ok = false

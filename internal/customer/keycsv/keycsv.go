@@ -19,10 +19,10 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"weir/config"
 	"weir/internal/customer"
+	"weir/internal/files/textfile"
 )
 
 // Limits of a table.
@@ -69,8 +69,15 @@ type Row struct {
 }
 
 // Read parses UTF-8 text. The error is config.Faults, in which file names the text.
-func Read(file string, text []byte, o Options) (Table, error) {
-	start := text[:min(len(text), 16<<10)]
+func Read(file string, saved []byte, o Options) (Table, error) {
+	text, err := textfile.Decode(saved)
+	if notText, ok := errors.AsType[*textfile.Error](err); ok {
+		if kind := otherKind(startOf(saved)); kind != "" {
+			return Table{}, config.Faults{{File: file, Message: kind}}
+		}
+		return Table{}, config.Faults{{File: file, Line: notText.Line, Col: notText.Column, Message: notText.Problem}}
+	}
+	start := startOf(text)
 	if drawnTable.Match(start) {
 		return Table{}, config.Faults{{File: file, Message: drawnAdvice}}
 	}
@@ -211,8 +218,6 @@ func (t *table) readRow(cells []string) (row Row) {
 		case r == ignored, cell == "" && !mayBeShifted, r == asRowNumber && strings.Trim(cell, "0123456789") == "":
 		case r == "", r == asRowNumber:
 			t.fault(i, "column %d has no heading: add one, or quote any cell that contains %q", i+1, t.comma)
-		case !utf8.ValidString(cell):
-			t.fault(i, "%s: the text is not UTF-8: save the table as \"CSV UTF-8\"", r)
 		default:
 			if err := t.readCell(&row, r, cell); err != nil {
 				t.fault(i, "%s: %v", r, err)

@@ -57,7 +57,7 @@ func TestFaultsHaveTheirPlaceAndNoKey(t *testing.T) {
 		"customer,key\na,b," + secret:          "keys.csv:2:5: column 3 has no heading",
 		"customer,key\na,\"" + secret:          "keys.csv:2:1: misplaced quote",
 		"customer;key\na;1,23457E+19":          "keys.csv:2:3: key: a spreadsheet converted",
-		"customer,key\nM\xfcller," + secret:    "keys.csv:2:1: customer: the text is not UTF-8",
+		"customer,key\nM\xfcller," + secret:    "keys.csv:2:2: the byte 0xfc is not UTF-8",
 		"customer,expires\na,01/02/2027":       "keys.csv:2:3: expires: not a valid time",
 		"customer,key,scopes\na,,read":         "keys.csv:2:1: the row describes a key",
 		"customer,key\na,\"x\n" + secret + `"`: "keys.csv:2:3: key: the key contains a line break",

@@ -97,7 +97,6 @@ var otherKinds = []struct {
 	{regexp.MustCompile(`^SQLite format 3`), "this is a SQLite database, not CSV: export the table with sqlite3 -csv -header"},
 	{regexp.MustCompile(`^PGDMP`), "this is a PostgreSQL dump, not CSV: restore it, and export the table with psql --csv"},
 	{regexp.MustCompile(`^%PDF-`), "this is a PDF document, not CSV: " + columnsAdvice},
-	{regexp.MustCompile(`\x00`), "this is a binary file, not CSV: " + columnsAdvice},
 	{regexp.MustCompile(`_format_version"?:|(?m)^consumers:`), "this is a Kong configuration, not CSV: dump it using decK with --format json, " +
 		`and immediately convert the output with jq -r '["customer","key","expires"], (.consumers[] | (.username // .custom_id) as $c | ` +
 		`.keyauth_credentials[]? | [$c, .key, (if (.ttl // 0) == 0 then null else now + .ttl | floor end)]) | @csv'`},
@@ -110,6 +109,9 @@ var otherKinds = []struct {
 	{regexp.MustCompile(`^[^\s:,]+:(\$\w+\$|\{SHA})`), "this is an htpasswd file, not CSV: reference it in a route's auth.basic instead"},
 	{regexp.MustCompile(`^(\s*#.*\n)*\s*(---\s|(- )?[\w.-]+:\s)`), "this is YAML, not CSV: " + columnsAdvice},
 }
+
+// startOf returns the part of a file that shows its kind.
+func startOf(text []byte) []byte { return text[:min(len(text), 16<<10)] }
 
 // otherKind says what a text is that has no usable headings, or returns "".
 func otherKind(start []byte) string {

@@ -1,83 +1,71 @@
-// Package textfile decodes text as editors and shells save it: UTF-8, UTF-16 or UTF-32, with or without a byte order mark.
+// Package textfile reads text as editors and shells save it: UTF-8 with or without a byte order mark, and UTF-16 with one.
 //
-// It does not guess legacy code pages such as Windows-1252, because a wrong guess would silently change a value.
+// It guesses no encoding, because a wrong guess would silently change a value.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	xunicode "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-const bom = "\ufeff"
-
-// encoding is a form of UTF-16 or UTF-32.
-type encoding struct {
-	width int // bytes per code unit
-	order binary.ByteOrder
+// Error is the first place at which input is not text.
+type Error struct {
+	Line, Column int    // position in characters, from 1
+	Problem      string // cause and cure
 }
 
-// UTF-32 comes first: its little-endian mark starts with that of UTF-16.
-var encodings = []encoding{{4, binary.LittleEndian}, {4, binary.BigEndian}, {2, binary.LittleEndian}, {2, binary.BigEndian}}
+func (e *Error) Error() string {
+	return fmt.Sprintf("line %d, column %d: %s", e.Line, e.Column, e.Problem)
+}
 
-// Decode returns data as UTF-8 without a leading byte order mark. UTF-16 and UTF-32 are recognised by their mark, or by two
-// leading ASCII characters. Anything else is returned unchecked and shares memory with data. The error reports damaged UTF-16
-// or UTF-32.
+func errorAt(text []byte, offset int, problem string) *Error {
+	before := text[:offset]
+	lineStart := bytes.LastIndexByte(before, '\n') + 1
+	return &Error{
+		Line:    bytes.Count(before, []byte("\n")) + 1,
+		Column:  utf8.RuneCount(before[lineStart:]) + 1,
+		Problem: problem,
+	}
+}
+
+// Decode returns data as UTF-8 without a byte order mark. If the result is not valid UTF-8, or has a NUL, it returns an [*Error].
 func Decode(data []byte) ([]byte, error) {
-	for _, e := range encodings {
-		if first := e.unit(data, 0); first == 0xfeff || isASCII(first) && isASCII(e.unit(data, e.width)) {
-			return e.decode(data)
-		}
+	text, err := followMark(data)
+	if err != nil {
+		return nil, err
 	}
-	return bytes.TrimLeft(data, bom), nil
+	if offset := bytes.IndexByte(text, 0); offset >= 0 {
+		return nil, errorAt(text, offset, "the text contains a NUL, as UTF-32 and UTF-16 without a byte order mark do: save the file as UTF-8")
+	}
+	if !utf8.Valid(text) {
+		offset, _, _ := encoding.UTF8Validator.Transform(make([]byte, len(text)), text, true) // It stops at the invalid byte.
+		return nil, errorAt(text, offset, fmt.Sprintf("the byte 0x%02x is not UTF-8: save the file as UTF-8", text[offset]))
+	}
+	return text, nil
 }
 
-func isASCII(r rune) bool { return r >= '\t' && r <= '~' }
-
-// unit returns the code unit at byte offset i, or -1 if data ends first.
-func (e encoding) unit(data []byte, i int) rune {
-	switch {
-	case i+e.width > len(data):
-		return -1
-	case e.width == 2:
-		return rune(e.order.Uint16(data[i:]))
+// followMark converts data to UTF-8 as its byte order mark says. Bytes without a mark stay as they are.
+func followMark(data []byte) ([]byte, error) {
+	text, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), data) // It replaces damaged UTF-16, and never fails.
+	if wasUTF16 := !bytes.HasSuffix(data, text); wasUTF16 {
+		if offset := bytes.IndexRune(text, utf8.RuneError); offset >= 0 {
+			return nil, errorAt(text, offset, "the UTF-16 text is corrupt or truncated: save the file as UTF-8")
+		}
 	}
-	return rune(e.order.Uint32(data[i:]))
-}
-
-func (e encoding) decode(data []byte) ([]byte, error) {
-	text := make([]byte, 0, len(data)/e.width)
-	for i := 0; i < len(data); i += e.width {
-		if len(data)-i < e.width && len(bytes.Trim(data[i:], "\x00\r\n")) == 0 {
-			break // a byte-oriented tool added or removed the final newline
-		}
-		r := e.unit(data, i)
-		if pair := utf16.DecodeRune(r, e.unit(data, i+e.width)); pair != utf8.RuneError {
-			r = pair
-			i += e.width
-		}
-		if !utf8.ValidRune(r) {
-			return nil, fmt.Errorf("the UTF-%d text is corrupt or truncated at byte %d: save it as UTF-8", 8*e.width, i)
-		}
-		text = utf8.AppendRune(text, r)
-	}
-	return bytes.TrimLeft(text, bom), nil
+	return text, nil
 }
 
 // Secret returns the secret that a file or variable holds: decoded, and without surrounding blanks and line ends. Binary data
-// only loses its trailing line ends. The error is that of [Decode] and shows nothing of the secret.
+// only loses its trailing line ends. The error reports damaged UTF-16, and shows nothing of the secret.
 func Secret(saved string) (string, error) {
-	// $(cat file) drops the zero bytes of UTF-16, which leaves ASCII behind the mark.
-	for _, mark := range []string{"\xff\xfe", "\xfe\xff"} {
-		if rest, ok := strings.CutPrefix(saved, mark); ok && !strings.ContainsFunc(rest, func(r rune) bool { return !isASCII(r) }) {
-			saved = rest
-		}
-	}
-	text, err := Decode([]byte(saved))
+	text, err := followMark([]byte(saved))
 	if err != nil {
 		return "", err
 	}

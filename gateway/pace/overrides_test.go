@@ -181,8 +181,9 @@ func TestOnlyAnOverrideHasALimit(t *testing.T) {
 }
 
 func TestGuaranteeBesideManySlowFlows(t *testing.T) {
-	for _, free := range []int{200, 1000} {
-		simulate(t, 1, 1, `scope: local, total_download: 1MiB, overrides: [{when: 'tenant == "gold"', weight: 4, guarantee: 256KiB}]`, func(w *world) {
+	const rule = `total_download: 1MiB, overrides: [{when: 'tenant == "gold"', weight: 4, guarantee: 256KiB}], scope: `
+	f := func(scope string, free int) {
+		simulate(t, 1, 1, rule+scope, func(w *world) {
 			for i := range free {
 				w.start(client{tenant: fmt.Sprint(i), at: []int{0}})
 			}
@@ -193,4 +194,7 @@ func TestGuaranteeBesideManySlowFlows(t *testing.T) {
 			w.expect(time.Minute, rates{"gold": 256*kib + 4*share, "7": share, "": mib})
 		})
 	}
+	f("local", 200)
+	f("local", 1000)
+	f("cluster", 1000)
 }

@@ -30,7 +30,7 @@
 // # The cap
 //
 // Until the level has followed a flood of new flows, only the cap holds them: one gateway never sends faster than 1.25 times the
-// total. See [Rule.Admit].
+// total for long. See [Rule.Admit].
 //
 // # A flow's part
 //

@@ -28,7 +28,10 @@ type link struct {
 	stepped mono.Time
 	resumed mono.Time // when this process last came back from a pause
 	capped  mono.Time // when the admitted bytes have passed at the rate of the cap
-	rate    float64   // the fleet's usage, smoothed for Status
+
+	cappedGuaranteed mono.Time // the same time for the flows with a guarantee alone
+
+	rate float64 // the fleet's usage, smoothed for Status
 
 	correction float64   // share of the total by which the levels aim higher
 	kept       float64   // share of the guarantees that fits
@@ -61,17 +64,28 @@ func (l *link) configure(rules []*Rule, limits map[uint64]Limits) {
 
 // Admit books n bytes that their flow has let through, and returns how long they must wait for this gateway's cap. The cap contains
 // a sudden flood until the level has followed. It is above the total, because it shares by connection and not by flow.
-func (l *link) Admit(n int, now mono.Time) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.total() == 0 {
+// Flows with a guarantee wait only for each other, because many slow flows can become due at once and fill the cap.
+func (r *Rule) Admit(n int, now mono.Time) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.total() == 0 {
 		return 0
 	}
-	l.capped = max(l.capped, now).Add(seconds(float64(n) / (capFactor * l.total())))
-	return l.capWait(now)
+	sendTime := seconds(float64(n) / (capFactor * r.total()))
+	r.capped = max(r.capped, now).Add(sendTime)
+	if r.limits.Guarantee > 0 {
+		r.cappedGuaranteed = max(r.cappedGuaranteed, now).Add(sendTime)
+	}
+	return r.capWait(now)
 }
 
-func (l *link) capWait(now mono.Time) time.Duration { return max(0, l.capped.Sub(now)-seconds(slack)) }
+func (r *Rule) capWait(now mono.Time) time.Duration {
+	free := r.capped
+	if r.limits.Guarantee > 0 {
+		free = r.cappedGuaranteed
+	}
+	return max(0, free.Sub(now)-seconds(slack))
+}
 
 // step measures the flows and gives them new rates. It returns a report of at most room flows for each rule that is in use here.
 func (l *link) step(room int, now mono.Time) (sections []section) {

@@ -27,6 +27,16 @@ changed_files() {
   git ls-files --others --exclude-standard -- "$@"
 }
 
+# new_lines prints a patch whose additions are the new lines of Go code below the current folder. Git marks the lines that only
+# moved, also between files, and they become context.
+new_lines() {
+  local escape=$'\e'
+  git -c color.diff.newMoved=blue diff --color=always --color-moved=blocks --color-moved-ws=ignore-all-space \
+    --relative --find-renames -l0 --no-ext-diff --src-prefix=a/ --dst-prefix=b/ "$since" -- '*.go' |
+    sed -e "s/^$escape\[34m+/ /" -e "s/$escape\[[0-9;]*m//g"
+  git ls-files --others --exclude-standard -z -- '*.go' | xargs -0 -r -n 1 git diff --no-index /dev/null || true # Differences are no error.
+}
+
 status=0
 echo shellcheck
 changed_files '*.sh' .ci/run | xargs -r -d '\n' shellcheck --external-sources || status=1
@@ -34,12 +44,14 @@ changed_files '*.sh' .ci/run | xargs -r -d '\n' shellcheck --external-sources ||
 # Only a package with a changed file can have new lines.
 changed=$(changed_files '*.go' | xargs -r dirname | sort -u)
 root=$(pwd -P)
+patch=$(mktemp)
+trap 'rm -f "$patch"' EXIT
 for module in "$@"; do
   mapfile -t packages < <("${GO:-go}" -C "$module" list -e -f '{{.Dir}}' ./... | xargs -d '\n' realpath |
     grep -Fx -f <(xargs -r realpath -m <<<"$changed"))
   ((${#packages[@]} > 0)) || continue
   echo "golangci-lint $module"
-  (cd "$module" && "$GOLANGCI_BIN" run --config "$root/.golangci.yml" --new-from-rev "$since" \
+  (cd "$module" && new_lines >"$patch" && "$GOLANGCI_BIN" run --config "$root/.golangci.yml" --new-from-patch "$patch" \
     --allow-parallel-runners --show-stats=false "${packages[@]}") || status=1
 done
 exit "$status"

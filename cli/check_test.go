@@ -7,12 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"weir/admin"
 	"weir/internal/api"
 )
 
 func TestPrintCheck(t *testing.T) {
-	f := func(r admin.CheckResult, want string) {
+	f := func(r api.CheckResult, want string) {
 		t.Helper()
 		r.Key = "k"
 		var b strings.Builder
@@ -23,17 +22,17 @@ func TestPrintCheck(t *testing.T) {
 			t.Errorf("%+v: %q, want %q", r, b.String(), want)
 		}
 	}
-	plan := []admin.CheckDecision{{Policy: "plan", Allowed: true, Limit: 50, Remaining: 99, Mode: "enforce"}, {Policy: "user", Level: 1, Limit: 5, Mode: "shadow"}}
+	plan := []api.CheckDecision{{Policy: "plan", Allowed: true, Limit: 50, Remaining: 99, Mode: "enforce"}, {Policy: "user", Level: 1, Limit: 5, Mode: "shadow"}}
 	const lines = "policy   plan (enforce): allows, 99 left, limit 50\npolicy     user (shadow): refuses, 0 left, limit 5\n"
-	f(admin.CheckResult{Allowed: true}, "allowed  k: no policy applies\n")
-	f(admin.CheckResult{Allowed: true, Remaining: 99, Decisions: plan}, "allowed  k: 99 left\n"+lines)
-	f(admin.CheckResult{Allowed: true, WaitMS: 7, Decisions: plan[:1]}, "allowed  k: 0 left\nwait     7 ms before proceeding\npolicy   plan (enforce): allows, 99 left, limit 50\n")
-	f(admin.CheckResult{RetryAfterMS: 12}, "refused  k: retry in 12 ms\n")
-	f(admin.CheckResult{RetryAfterMS: -1}, "refused  k: retry when other requests finish\n")
-	f(admin.CheckResult{RetryAfterMS: -2}, "refused  k: the cost exceeds the maximum that the limit allows for one request\n")
-	f(admin.CheckResult{Allowed: true, Unknown: []string{"usr"}, Decisions: []admin.CheckDecision{{Policy: "plan", Limit: 5, Mode: "enforce", Action: "tag"}}},
+	f(api.CheckResult{Allowed: true}, "allowed  k: no policy applies\n")
+	f(api.CheckResult{Allowed: true, Remaining: 99, Decisions: plan}, "allowed  k: 99 left\n"+lines)
+	f(api.CheckResult{Allowed: true, WaitMS: 7, Decisions: plan[:1]}, "allowed  k: 0 left\nwait     7 ms before proceeding\npolicy   plan (enforce): allows, 99 left, limit 50\n")
+	f(api.CheckResult{RetryAfterMS: 12}, "refused  k: retry in 12 ms\n")
+	f(api.CheckResult{RetryAfterMS: -1}, "refused  k: retry when other requests finish\n")
+	f(api.CheckResult{RetryAfterMS: -2}, "refused  k: the cost exceeds the maximum that the limit allows for one request\n")
+	f(api.CheckResult{Allowed: true, Unknown: []string{"usr"}, Decisions: []api.CheckDecision{{Policy: "plan", Limit: 5, Mode: "enforce", Action: "tag"}}},
 		"allowed  k: 0 left\npolicy   plan (enforce, tag): refuses, 0 left, limit 5\nnote     unknown dimensions: usr\n")
-	f(admin.CheckResult{}, "refused  k\n")
+	f(api.CheckResult{}, "refused  k\n")
 }
 
 func TestParseMetadata(t *testing.T) {

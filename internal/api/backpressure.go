@@ -35,18 +35,18 @@ type BackpressureKeys struct {
 	Body []byte `body:"text" doc:"The backpressure settings to override, with the same keys as in the configuration file."`
 }
 
-// BackpressureSettings serves the backpressure section. View is Backpressure, except for a caller's admin.Controller.
-type BackpressureSettings[View any] interface {
+// BackpressureSettings serves the backpressure section.
+type BackpressureSettings interface {
 	Revision() uint64
-	Backpressure() (view View, etag string)
-	SetBackpressure(w *Write, body []byte) (view View, etag string, err error)
-	DropBackpressure(*Write) (view View, etag string, err error)
+	Backpressure() (view Backpressure, etag string)
+	SetBackpressure(w *Write, body []byte) (view Backpressure, etag string, err error)
+	DropBackpressure(*Write) (view Backpressure, etag string, err error)
 }
 
-// BackpressureRoutes returns the routes of the backpressure section. forReader may be nil. It takes the secrets out of
+// BackpressureRoutes returns the routes of the backpressure section. forReader takes the secrets out of
 // a view for a caller who is no admin.
-func BackpressureRoutes[View any](s BackpressureSettings[View], forReader func(View) View) []Route {
-	write := func(c *Call, change func() (View, string, error)) (view View, err error) {
+func BackpressureRoutes(s BackpressureSettings, forReader func(Backpressure) Backpressure) []Route {
+	write := func(c *Call, change func() (Backpressure, string, error)) (view Backpressure, err error) {
 		err = c.Require(func() string {
 			_, etag := s.Backpressure()
 			return etag
@@ -59,20 +59,20 @@ func BackpressureRoutes[View any](s BackpressureSettings[View], forReader func(V
 		return view, err
 	}
 	return []Route{
-		Handle(Endpoint[None, View](GetBackpressure), func(c *Call, _ None) (View, error) {
+		Handle(GetBackpressure, func(c *Call, _ None) (Backpressure, error) {
 			c.SetRevision(s.Revision())
 			view, etag := s.Backpressure()
 			c.setETag(etag, nil)
-			if c.who.Role < Admin && forReader != nil {
+			if c.who.Role < Admin {
 				return forReader(view), nil
 			}
 			return view, nil
 		}),
-		Handle(Endpoint[BackpressureKeys, View](SetBackpressure), func(c *Call, x BackpressureKeys) (View, error) {
-			return write(c, func() (View, string, error) { return s.SetBackpressure(c.Write, x.Body) })
+		Handle(SetBackpressure, func(c *Call, x BackpressureKeys) (Backpressure, error) {
+			return write(c, func() (Backpressure, string, error) { return s.SetBackpressure(c.Write, x.Body) })
 		}),
-		Handle(Endpoint[Condition, View](DropBackpressure), func(c *Call, _ Condition) (View, error) {
-			return write(c, func() (View, string, error) { return s.DropBackpressure(c.Write) })
+		Handle(DropBackpressure, func(c *Call, _ Condition) (Backpressure, error) {
+			return write(c, func() (Backpressure, string, error) { return s.DropBackpressure(c.Write) })
 		}),
 	}
 }

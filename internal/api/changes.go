@@ -138,15 +138,12 @@ func (x *Undo) validate(c *Call) error {
 type History interface {
 	Revision() uint64
 	Changes(limit int, before uint64) []overlay.Change
+	// ChangesOf lists only the changes of customers and keys, or all but those.
+	ChangesOf(customers bool, limit int, before uint64) []overlay.Change
 	Change(id uint64) (overlay.Change, error)
 	Apply(*Write, *overlay.Batch) (*overlay.Result, error)
 	RestoreChange(w *Write, id uint64) (*overlay.Result, error)
 	RevertChange(w *Write, id uint64) (*overlay.Result, error)
-}
-
-// A dividedHistory can list the changes of customers and keys apart from the others.
-type dividedHistory interface {
-	ChangesOf(customers bool, limit int, before uint64) []overlay.Change
 }
 
 // HistoryRoutes returns the routes below /api/v1/changes.
@@ -167,8 +164,8 @@ func HistoryRoutes(h History) []Route {
 		Handle(ListChanges, func(c *Call, q ChangesQuery) ([]overlay.Change, error) {
 			c.SetRevision(h.Revision())
 			limit := min(q.Limit.Int(), maxChanges)
-			if divided, ok := h.(dividedHistory); ok && q.Only != "all" {
-				return divided.ChangesOf(q.Only == "customers", limit, q.Before), nil
+			if q.Only != "all" {
+				return h.ChangesOf(q.Only == "customers", limit, q.Before), nil
 			}
 			return h.Changes(limit, q.Before), nil
 		}),

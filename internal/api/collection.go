@@ -22,9 +22,9 @@ type itemKind struct {
 	perCaller     bool   // a read evaluates it for a caller's dimension values
 }
 
-// Collection is the endpoints of one kind of stored item. List is the type of a list of Item.
-type Collection[List, Item any] struct {
-	List   Endpoint[ItemsQuery, List]
+// Collection is the endpoints of one kind of stored item.
+type Collection[Item any] struct {
+	List   Endpoint[ItemsQuery, []Item]
 	Create Endpoint[ItemText, Item]
 	Get    Endpoint[ItemQuery, Item]
 	Put    Endpoint[ItemUpdate, Item]
@@ -66,12 +66,12 @@ var etagHeaders = map[string]string{
 	revisionHeader: revisionHeaders[revisionHeader],
 }
 
-func collection[Item any](kind itemKind) Collection[[]Item, Item] {
+func collection[Item any](kind itemKind) Collection[Item] {
 	noun := kind.noun
 	all := " /api/v1/" + kind.plural
 	one := all + "/{name}"
 	media := append([]string{mediaJSON}, yamlMedia...) // JSON is YAML too, so one decoder takes both
-	return Collection[[]Item, Item]{
+	return Collection[Item]{
 		noun: noun,
 		List: endpoint[ItemsQuery, []Item](Spec{
 			Pattern:      "GET" + all,
@@ -122,21 +122,9 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 	}
 }
 
-// Untyped is Endpoint.Untyped for all endpoints of the collection.
-func (e Collection[List, Item]) Untyped() Collection[any, any] {
-	return Collection[any, any]{
-		List:   e.List.Untyped(),
-		Create: e.Create.Untyped(),
-		Get:    e.Get.Untyped(),
-		Put:    e.Put.Untyped(),
-		Delete: e.Delete,
-		noun:   e.noun,
-	}
-}
-
 // Items serves a collection for one request. An ETag is unquoted, and never "*" or empty.
-type Items[List, Item any] interface {
-	List() List
+type Items[Item any] interface {
+	List() []Item
 	Get(name string) (item Item, etag string, err error)
 	// Create adds an item. If the name is taken, it returns the name and ErrConflict before any other error.
 	Create(w *Write, body []byte) (name string, item Item, etag string, err error)
@@ -145,18 +133,18 @@ type Items[List, Item any] interface {
 }
 
 // ItemSource is where a collection's routes find its items.
-type ItemSource[List, Item any] struct {
+type ItemSource[Item any] struct {
 	// Open returns the items as a caller with those dimension values sees them. Any error gives 400.
-	Open     func(dimensions map[string]string) (Items[List, Item], error)
+	Open     func(dimensions map[string]string) (Items[Item], error)
 	Revision func() uint64
 	// ForReader returns the items as a caller who is no admin may see them. If it is nil, that caller sees the same.
-	ForReader func(Items[List, Item]) Items[List, Item]
+	ForReader func(Items[Item]) Items[Item]
 	Volatile  bool // an item can change while its ETag stays, so a read is never answered with 304
 }
 
 // Routes returns the collection's routes.
-func (e Collection[List, Item]) Routes(source ItemSource[List, Item]) []Route {
-	h := itemHandlers[List, Item]{source, e.noun, e.List.Path() + "/"}
+func (e Collection[Item]) Routes(source ItemSource[Item]) []Route {
+	h := itemHandlers[Item]{source, e.noun, e.List.Path() + "/"}
 	return []Route{
 		Handle(e.List, h.list),
 		Handle(e.Create, h.create),
@@ -166,12 +154,12 @@ func (e Collection[List, Item]) Routes(source ItemSource[List, Item]) []Route {
 	}
 }
 
-type itemHandlers[List, Item any] struct {
-	ItemSource[List, Item]
+type itemHandlers[Item any] struct {
+	ItemSource[Item]
 	noun, path string
 }
 
-func (h itemHandlers[List, Item]) open(c *Call, query url.Values) (Items[List, Item], error) {
+func (h itemHandlers[Item]) open(c *Call, query url.Values) (Items[Item], error) {
 	dimensions := map[string]string{}
 	for name := range query {
 		dimensions[name] = query.Get(name)
@@ -187,7 +175,7 @@ func (h itemHandlers[List, Item]) open(c *Call, query url.Values) (Items[List, I
 }
 
 // openToWrite also reads If-Match.
-func (h itemHandlers[List, Item]) openToWrite(c *Call, name string) (Items[List, Item], error) {
+func (h itemHandlers[Item]) openToWrite(c *Call, name string) (Items[Item], error) {
 	c.Audit(h.noun, name)
 	items, err := h.open(c, nil)
 	if err != nil {
@@ -199,16 +187,16 @@ func (h itemHandlers[List, Item]) openToWrite(c *Call, name string) (Items[List,
 	})
 }
 
-func (h itemHandlers[List, Item]) list(c *Call, q ItemsQuery) (list List, err error) {
+func (h itemHandlers[Item]) list(c *Call, q ItemsQuery) ([]Item, error) {
 	items, err := h.open(c, q.Dimensions)
 	if err != nil {
-		return list, err
+		return nil, err
 	}
 	c.SetRevision(h.Revision())
 	return items.List(), nil
 }
 
-func (h itemHandlers[List, Item]) get(c *Call, q ItemQuery) (item Item, err error) {
+func (h itemHandlers[Item]) get(c *Call, q ItemQuery) (item Item, err error) {
 	items, err := h.open(c, q.Dimensions)
 	if err != nil {
 		return item, err
@@ -222,7 +210,7 @@ func (h itemHandlers[List, Item]) get(c *Call, q ItemQuery) (item Item, err erro
 }
 
 // create also gives a Location with 409, so that the client knows where to PUT its text.
-func (h itemHandlers[List, Item]) create(c *Call, x ItemText) (item Item, err error) {
+func (h itemHandlers[Item]) create(c *Call, x ItemText) (item Item, err error) {
 	items, err := h.open(c, nil)
 	if err != nil {
 		return item, err
@@ -236,7 +224,7 @@ func (h itemHandlers[List, Item]) create(c *Call, x ItemText) (item Item, err er
 	return item, err
 }
 
-func (h itemHandlers[List, Item]) put(c *Call, x ItemUpdate) (item Item, err error) {
+func (h itemHandlers[Item]) put(c *Call, x ItemUpdate) (item Item, err error) {
 	items, err := h.openToWrite(c, x.Name)
 	if err != nil {
 		return item, err
@@ -251,7 +239,7 @@ func (h itemHandlers[List, Item]) put(c *Call, x ItemUpdate) (item Item, err err
 	return item, err
 }
 
-func (h itemHandlers[List, Item]) delete(c *Call, x ItemPath) error {
+func (h itemHandlers[Item]) delete(c *Call, x ItemPath) error {
 	items, err := h.openToWrite(c, x.Name)
 	if err != nil {
 		return err

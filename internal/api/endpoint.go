@@ -97,11 +97,6 @@ func endpoint[Request, Response any](s Spec) Endpoint[Request, Response] {
 	return Endpoint[Request, Response]{&s}
 }
 
-// Untyped returns the endpoint for a handler that can't name its response type, such as a caller's admin.Controller.
-func (e Endpoint[Request, Response]) Untyped() Endpoint[Request, any] {
-	return Endpoint[Request, any](e)
-}
-
 // Caller is who sent a request.
 type Caller struct {
 	Name string // of the token

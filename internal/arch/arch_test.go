@@ -199,7 +199,6 @@ var floors = map[string][]string{
 	"internal/api/server/internal/peeruser": {"golang.org/x/sys"},
 
 	"internal/api/server": {"internal/api/server/internal/peeruser", "internal/api", "internal/settings/bundle", "internal/files/textfile", "config", "console"},
-	"admin":               {"internal/...", "internal/api", "internal/api/server", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/pool", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/base/backoff", "app/internal/systemd", "config", "telemetry"},
@@ -208,7 +207,7 @@ var floors = map[string][]string{
 
 	"app":  {"app/internal/systemd", "internal/base/system", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "overview", "telemetry", "usage/report"},
 	"demo": {"internal/base/system", "internal/api", "loadgen"},
-	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/load", "gateway/pace", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
+	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/load", "gateway/pace", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli", "internal/base/release"},
 
 	"cli/internal/confdiff": {"internal/settings/resolved", "internal/remote/postgres", "internal/base/printable", "config", "gateway/policy", "overlay"},
@@ -435,17 +434,17 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/config", "weir/telemetry", 1)              // sideways
 	f("weir/gateway/client", "weir/gateway/policy", 1) // sideways
 	f("weir/gateway/pool", "weir/gateway/relay", 1)
-	f("weir/admin", "weir/gateway", 1)
+	f("weir/internal/api/server", "weir/gateway", 1)
 	f("weir/limiter", "weir/internal/api", 1)
 	f("weir/app/internal/component/proxy", "weir/app", 1)
 	f("weir/app", "weir/usage/recorder", 1) // it only wires
-	f("weir/gateway", "weir/admin", 1)
+	f("weir/gateway", "weir/internal/api/server", 1)
 	f("weir/gateway", "github.com/valyala/fasthttp", 1)
 	f("weir/gateway", "cel.dev/cel-go/cel", 2)
 	f("weir/tls", "golang.org/x/crypto/acme/autocert", 0)
 	f("weir/gateway", "golang.org/x/crypto/acme", 1)
 	f("weir/cli", "github.com/spf13/cobra", 0)
-	f("weir/admin", "github.com/spf13/cobra", 2)
+	f("weir/internal/api/server", "github.com/spf13/cobra", 2)
 	f("weir/cluster", "weir/limiter", 1) // it never decodes what it carries
 	f("weir/gateway", "github.com/hashicorp/memberlist", 2)
 	f("weir/nowhere", "sync", 1) // on no floor

@@ -11,7 +11,7 @@ import (
 
 // folders are the top-level folders. This list does not grow.
 var folders = strings.Fields(`
-	.ci .github admin alerts analytics app balancer cli cluster config console control demo deploy docs events examples
+	.ci .github alerts analytics app balancer cli cluster config console control demo deploy docs events examples
 	fleet gateway internal jwt limiter loadgen overlay overview packaging predict scripts shaping simulate store
 	strict telemetry tests tls usage`)
 

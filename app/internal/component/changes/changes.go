@@ -28,8 +28,8 @@ func New(config *reloader.Reloader, gw *gateway.Gateway) *Editor {
 
 // Routes implements component.Component.
 func (e *Editor) Routes() []api.Route {
-	policies := api.ItemSource[[]api.Policy, api.Policy]{Open: e.policies, Revision: e.Revision, ForReader: forReader[api.Policy]}
-	switches := api.ItemSource[[]api.Switch, api.Switch]{Open: e.switches, Revision: e.Revision, Volatile: true}
+	policies := api.ItemSource[api.Policy]{Open: e.policies, Revision: e.Revision, ForReader: forReader[api.Policy]}
+	switches := api.ItemSource[api.Switch]{Open: e.switches, Revision: e.Revision, Volatile: true}
 	routes := slices.Concat(
 		api.Policies.Routes(policies),
 		api.Switches.Routes(switches),

@@ -20,7 +20,7 @@ type items[Item any] struct {
 	reader  bool                                    // the caller can't edit them
 }
 
-func (e *Editor) policies(map[string]string) (api.Items[[]api.Policy, api.Policy], error) {
+func (e *Editor) policies(map[string]string) (api.Items[api.Policy], error) {
 	round := func(units float64) float64 { return math.Round(units*100) / 100 }
 	show := func(r overlay.Resource, origin api.Origin) api.Policy {
 		p := api.Policy{Keys: r.View, Origin: origin, Adaptive: e.gateway.Snapshot().Policies.Adaptation(r.Name)}
@@ -35,7 +35,7 @@ func (e *Editor) policies(map[string]string) (api.Items[[]api.Policy, api.Policy
 	return items[api.Policy]{config: e.config, secrets: e.gateway.Snapshot().Rules.Secrets, kind: overlay.Policy, show: show}, nil
 }
 
-func (e *Editor) switches(dimensions map[string]string) (api.Items[[]api.Switch, api.Switch], error) {
+func (e *Editor) switches(dimensions map[string]string) (api.Items[api.Switch], error) {
 	snap := e.gateway.Snapshot()
 	states, err := snap.Switches.States(dimensions)
 	show := func(r overlay.Resource, origin api.Origin) api.Switch {
@@ -48,7 +48,7 @@ func (e *Editor) switches(dimensions map[string]string) (api.Items[[]api.Switch,
 	return items[api.Switch]{config: e.config, secrets: snap.Rules.Secrets, kind: overlay.Switch, show: show}, err
 }
 
-func forReader[Item any](all api.Items[[]Item, Item]) api.Items[[]Item, Item] {
+func forReader[Item any](all api.Items[Item]) api.Items[Item] {
 	c := all.(items[Item])
 	c.reader = true
 	return c

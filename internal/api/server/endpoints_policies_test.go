@@ -1,4 +1,4 @@
-package admin
+package server_test
 
 import (
 	"encoding/json"
@@ -27,24 +27,35 @@ func etagOf(text string) string {
 	return fmt.Sprintf("%x", h.Sum32())
 }
 
-func (g *gateway) view(name string) map[string]string {
+// items serves the stub's policies as the items of any collection.
+type items[Item any] struct {
+	*gateway
+	view func(name string) Item
+}
+
+func policyView(name string) api.Policy {
 	source := "api"
 	if name == "fixed" {
 		source = "file"
 	}
-	return map[string]string{"name": name, "source": source}
+	return api.Policy{Keys: map[string]string{"name": name}, Origin: api.Origin{Source: source}}
 }
 
-func (g *gateway) Policies() Collection { return g }
+func switchView(name string) api.Switch { return api.Switch{Keys: map[string]string{"name": name}} }
 
-func (g *gateway) Switches(map[string]string) (Collection, error) { return g, nil }
+func itemSource[Item any](g *gateway, view func(name string) Item) api.ItemSource[Item] {
+	return api.ItemSource[Item]{
+		Open:     func(map[string]string) (api.Items[Item], error) { return items[Item]{g, view}, nil },
+		Revision: g.Revision,
+	}
+}
 
-func (g *gateway) List() any { return []any{g.view("fixed"), g.view("plan")} }
+func (g items[Item]) List() []Item { return []Item{g.view("fixed"), g.view("plan")} }
 
-func (g *gateway) Get(name string) (any, string, error) {
+func (g items[Item]) Get(name string) (none Item, _ string, _ error) {
 	text, ok := g.all()[name]
 	if !ok {
-		return nil, "", fmt.Errorf("policy %q %w", name, ErrNotFound)
+		return none, "", fmt.Errorf("policy %q %w", name, api.ErrNotFound)
 	}
 	return g.view(name), etagOf(text), nil
 }
@@ -61,14 +72,14 @@ func parsePolicy(body []byte) (name string, err error) {
 	return name, nil
 }
 
-func (g *gateway) Create(w *Write, body []byte) (string, any, string, error) {
+func (g items[Item]) Create(w *api.Write, body []byte) (_ string, none Item, _ string, _ error) {
 	g.asked = append(g.asked, "create by "+w.Who)
 	name, err := parsePolicy(body)
 	if err != nil {
-		return "", nil, "", err
+		return "", none, "", err
 	}
 	if _, taken := g.all()[name]; taken {
-		return name, nil, "", fmt.Errorf("%w: the name %q is taken", ErrConflict, name)
+		return name, none, "", fmt.Errorf("%w: the name %q is taken", api.ErrConflict, name)
 	}
 	g.policies[name] = string(body)
 	return name, g.view(name), etagOf(string(body)), nil
@@ -77,34 +88,34 @@ func (g *gateway) Create(w *Write, body []byte) (string, any, string, error) {
 func (g *gateway) allow(name, ifMatch string) error {
 	text, ok := g.all()[name]
 	if ifMatch != "" && (!ok || ifMatch != "*" && ifMatch != etagOf(text)) {
-		return ErrPrecondition
+		return api.ErrPrecondition
 	}
 	if name == "fixed" {
-		return fmt.Errorf("%w: %q is from the file", ErrConflict, name)
+		return fmt.Errorf("%w: %q is from the file", api.ErrConflict, name)
 	}
 	return nil
 }
 
-func (g *gateway) Put(w *Write, name string, body []byte) (bool, any, string, error) {
+func (g items[Item]) Put(w *api.Write, name string, body []byte) (_ bool, none Item, _ string, _ error) {
 	g.asked = append(g.asked, fmt.Sprintf("put %s by %s if %s", name, w.Who, w.IfMatch))
 	if err := g.allow(name, w.IfMatch); err != nil {
-		return false, nil, "", err
+		return false, none, "", err
 	}
 	if _, err := parsePolicy(body); err != nil {
-		return false, nil, "", err
+		return false, none, "", err
 	}
 	_, there := g.policies[name]
 	g.policies[name] = string(body)
 	return !there, g.view(name), etagOf(string(body)), nil
 }
 
-func (g *gateway) Delete(w *Write, name string) error {
+func (g *gateway) Delete(w *api.Write, name string) error {
 	g.asked = append(g.asked, fmt.Sprintf("delete %s by %s if %s", name, w.Who, w.IfMatch))
 	if err := g.allow(name, w.IfMatch); err != nil {
 		return err
 	}
 	if _, ok := g.policies[name]; !ok {
-		return fmt.Errorf("policy %q %w", name, ErrNotFound)
+		return fmt.Errorf("policy %q %w", name, api.ErrNotFound)
 	}
 	delete(g.policies, name)
 	return nil
@@ -112,7 +123,7 @@ func (g *gateway) Delete(w *Write, name string) error {
 
 func TestListPolicies(t *testing.T) {
 	w := ask(open().Handler(), "GET /api/v1/policies", "")
-	var got []map[string]string
+	var got []map[string]any
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 200 || len(got) != 2 || got[1]["name"] != "plan" {
 		t.Errorf("%d %v %s", w.Code, err, w.Body)
 	}
@@ -231,8 +242,8 @@ func TestPolicyByName(t *testing.T) {
 	f("PUT /api/v1/policies/none", "v2", 412, "", `If-Match: "a", "b"`)
 }
 
-// TestConditionsReachTheController: the controller has the last word on the etag, also of a list.
-func TestConditionsReachTheController(t *testing.T) {
+// TestConditionsReachTheItems: the collection has the last word on the etag, also of a list.
+func TestConditionsReachTheItems(t *testing.T) {
 	v1 := etagOf("name: plan # v1")
 	f := func(match, want string) {
 		t.Helper()

@@ -1,4 +1,4 @@
-package admin
+package server_test
 
 import (
 	"encoding/json"
@@ -8,40 +8,42 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/api"
+	"weir/internal/api/server"
 )
 
 // Check refuses keys that begin with "no", to be tried again after as many ms as follow, and leaves Key and Decisions empty.
-func (g *gateway) Check(c CheckRequest) CheckResult {
+func (g *gateway) Check(c api.CheckRequest) api.CheckResult {
 	g.checks = append(g.checks, c)
-	v := CheckResult{Allowed: true, Limit: 10, Remaining: 9, Reason: "allowed"}
+	v := api.CheckResult{Allowed: true, Limit: 10, Remaining: 9, Reason: "allowed"}
 	if after, no := strings.CutPrefix(c.Key, "no"); no {
 		v.Allowed, v.Reason, v.Remaining = false, "limited", 0
 		_, _ = fmt.Sscan(after, &v.RetryAfterMS)
-		v.Decisions = []CheckDecision{{Policy: "plan", Limit: 10, Mode: "enforce"}}
+		v.Decisions = []api.CheckDecision{{Policy: "plan", Limit: 10, Mode: "enforce"}}
 	}
 	return v
 }
 
 func (g *gateway) Usage(key string) (any, error) {
 	if key != "user:1" && key != "user:1/a b" {
-		return nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
+		return nil, fmt.Errorf("key %q: %w", key, api.ErrNotFound)
 	}
 	return map[string]string{"key": key}, nil
 }
 
 func (g *gateway) Summary() any { return map[string]int{"keys": 3} }
 
-func (g *gateway) CheckFault(c CheckRequest) error {
+func (g *gateway) CheckFault(c api.CheckRequest) error {
 	if c.Metadata["endpoint"] == "bad" {
 		return errors.New("endpoint: no path")
 	}
 	return nil
 }
 
-func (g *gateway) ResetKey(w *Write, key string) (string, any, error) {
+func (g *gateway) ResetKey(w *api.Write, key string) (string, any, error) {
 	g.asked = append(g.asked, "reset "+key+" by "+w.Who)
 	if strings.HasPrefix(key, "x") {
-		return "", nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
+		return "", nil, fmt.Errorf("key %q: %w", key, api.ErrNotFound)
 	}
 	return key, map[string]string{"key": key}, nil
 }
@@ -98,7 +100,7 @@ func TestWhatIsChecked(t *testing.T) {
 
 func TestManyChecks(t *testing.T) {
 	w := ask(open().Handler(), "POST /api/v1/check", `{"checks":[{"key":"a"},{"key":"no5"},{"key":"b"}]}`, asJSON)
-	var got struct{ Results []CheckResult }
+	var got struct{ Results []api.CheckResult }
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 200 || w.Header().Get("Retry-After") != "" {
 		t.Fatalf("%d %v %s", w.Code, err, w.Body)
 	}
@@ -192,7 +194,7 @@ func TestAViewerMayOnlyPeek(t *testing.T) {
 func TestACheckerMaySpendAndNoMore(t *testing.T) {
 	g := closed()
 	const token = "a-checkers-own-token"
-	g.Reconfigure(Options{Tokens: []config.Token{{Name: "svc", Token: token, Role: "checker"}}})
+	g.Reconfigure(server.Options{Tokens: []config.Token{{Name: "svc", Token: token, Role: "checker"}}})
 	if w := ask(g.Handler(), "POST /api/v1/check", `{"key":"b"}`, asJSON, bearerOf(token)); w.Code != 200 && w.Code != 429 {
 		t.Errorf("a check: %d %s", w.Code, w.Body)
 	}

@@ -1,4 +1,4 @@
-package admin
+package server_test
 
 import (
 	"bytes"
@@ -18,6 +18,7 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/api/server"
 )
 
 // ownConnection is the context of a connection that this process opened. Without tokens, its requests are an admin's.
@@ -44,16 +45,16 @@ const (
 	viewerToken = "viewer-token-0123456789"
 )
 
-// gateway is a Controller that remembers what it was asked to do.
+// gateway is a stub behind the endpoints. It remembers what it was asked to do.
 type gateway struct {
 	history
 	unready   string
 	asked     []string
-	explained ExplainRequest
+	explained api.ExplainRequest
 	reloadErr error
 	hold      chan struct{} // Validate waits for it, if it is set
 	entered   chan struct{}
-	checks    []CheckRequest
+	checks    []api.CheckRequest
 	policies  map[string]string // text by name
 }
 
@@ -67,9 +68,8 @@ func (g *gateway) Config() any {
 		Token config.Secret `json:"token"`
 	}{adminToken}
 }
-func (g *gateway) Ready() (bool, string) { return g.unready == "", g.unready }
 
-func (g *gateway) Explain(x ExplainRequest) (any, error) {
+func (g *gateway) Explain(x api.ExplainRequest) (any, error) {
 	g.explained = x
 	switch x.URL {
 	case "/refuse":
@@ -82,14 +82,14 @@ func (g *gateway) Explain(x ExplainRequest) (any, error) {
 	return map[string]string{"route": "v1"}, nil
 }
 
-func (g *gateway) Drain(_ *Write, pool, endpoint string, drained bool) error {
+func (g *gateway) Drain(_ *api.Write, pool, endpoint string, drained bool) error {
 	what := map[bool]string{true: "drain", false: "ready"}[drained]
 	g.asked = append(g.asked, what+" "+pool+" "+endpoint)
 	if pool != "api" {
-		return fmt.Errorf("pool %q %w: there is api", pool, ErrNotFound)
+		return fmt.Errorf("pool %q %w: there is api", pool, api.ErrNotFound)
 	}
 	if endpoint == "hung:1" {
-		return fmt.Errorf("%w: the disk is not responding", ErrUnavailable)
+		return fmt.Errorf("%w: the disk is not responding", api.ErrUnavailable)
 	}
 	if endpoint == "stuck:1" {
 		return errors.New("the pool is closing")
@@ -112,43 +112,47 @@ func (g *gateway) Validate(name string, body []byte) (config.Faults, error) {
 	return nil, nil
 }
 
-func (g *gateway) Backpressure() (any, string) { return map[string]bool{"enabled": true}, "v1" }
-
-func (g *gateway) SetBackpressure(w *Write, body []byte) (any, string, error) {
-	g.asked = append(g.asked, "backpressure by "+w.Who+": "+string(body))
-	if bytes.Contains(body, []byte("bad")) {
-		return nil, "", config.Faults{{File: "body", Line: 1, Col: 2, Path: "load_threshold", Message: "load_threshold: is bad"}}
-	}
-	return map[string]bool{"enabled": true}, "v2", nil
+func (g *gateway) Backpressure() (api.Backpressure, string) {
+	return api.Backpressure{Enabled: true}, "v1"
 }
 
-func (g *gateway) DropBackpressure(w *Write) (any, string, error) {
+func (g *gateway) SetBackpressure(w *api.Write, body []byte) (api.Backpressure, string, error) {
+	g.asked = append(g.asked, "backpressure by "+w.Who+": "+string(body))
+	if bytes.Contains(body, []byte("bad")) {
+		return api.Backpressure{}, "", config.Faults{{File: "body", Line: 1, Col: 2, Path: "load_threshold", Message: "load_threshold: is bad"}}
+	}
+	return api.Backpressure{Enabled: true}, "v2", nil
+}
+
+func (g *gateway) DropBackpressure(w *api.Write) (api.Backpressure, string, error) {
 	g.asked = append(g.asked, "no backpressure by "+w.Who)
-	return map[string]bool{"enabled": true}, "v0", nil
+	return api.Backpressure{Enabled: true}, "v0", nil
 }
 
 func (g *gateway) Purge(who, by, value string) (any, error) {
 	g.asked = append(g.asked, "purge by "+who+": "+by+"="+value)
 	if value == "bad" {
-		return nil, fmt.Errorf("%w: bad", ErrInvalid)
+		return nil, fmt.Errorf("%w: bad", api.ErrInvalid)
 	}
 	return map[string]int{"purged": 3}, nil
 }
 
-func (g *gateway) Reload(w *Write) (any, error) {
+func (g *gateway) Reload(w *api.Write) (any, error) {
 	g.asked = append(g.asked, "reload by "+w.Who)
 	return map[string]string{"hash": "abc"}, g.reloadErr
 }
 
 // rig is a server with its gateway and its log.
 type rig struct {
-	*Server
+	*server.Server
 	gateway gateway
 	log     bytes.Buffer
 }
 
-func (g *rig) options(tokens ...config.Token) Options {
-	return Options{
+func (g *rig) Handler() http.Handler { return g.HTTPServer().Handler }
+
+func (g *rig) options(tokens ...config.Token) server.Options {
+	return server.Options{
 		Tokens: tokens, Version: "1.2.3",
 		Log:     slog.New(slog.NewTextHandler(&g.log, nil)),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "weir_up 1\n") }),
@@ -158,13 +162,13 @@ func (g *rig) options(tokens ...config.Token) Options {
 // open is a rig without tokens, closed one with an admin's and a viewer's.
 func open() *rig {
 	g := new(rig)
-	g.Server = New(&g.gateway, g.options())
+	g.Server = server.New(routes(&g.gateway), g.options())
 	return g
 }
 
 func closed() *rig {
 	g := new(rig)
-	g.Server = New(&g.gateway, g.options(
+	g.Server = server.New(routes(&g.gateway), g.options(
 		config.Token{Name: "ops", Token: adminToken, Role: "admin"},
 		config.Token{Name: "eve", Token: viewerToken, Role: "viewer"}))
 	return g
@@ -259,7 +263,7 @@ func TestAnswers(t *testing.T) {
 func TestIndexListsEveryPath(t *testing.T) {
 	g := open()
 	index := ask(g.Handler(), "GET /", "").Body.String()
-	for _, route := range g.server.Routes() {
+	for _, route := range g.Routes() {
 		if !strings.Contains(index, fmt.Sprintf("%-6s %s\n", route.Method(), route.Path())) {
 			t.Errorf("no %s in\n%s", route.Pattern, index)
 		}
@@ -345,7 +349,7 @@ func TestAPanicCostsOneRequest(t *testing.T) {
 	g := open()
 	refused(t, "panic", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/panic"}`, asJSON), 500, "log for details")
 	refused(t, "odd", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/odd"}`, asJSON), 500, "log for details")
-	for _, want := range []string{"explain fell over", "admin_test.go", "from=127.0.0.1:50000", "BUG: answer: json: unsupported type"} {
+	for _, want := range []string{"explain fell over", "endpoints_test.go", "from=127.0.0.1:50000", "BUG: answer: json: unsupported type"} {
 		if !strings.Contains(g.log.String(), want) {
 			t.Errorf("no %q in %s", want, &g.log)
 		}
@@ -373,14 +377,14 @@ func TestAPanicAfterTheAnswerBeganCutsTheConnection(t *testing.T) {
 
 func TestReconfigure(t *testing.T) {
 	g := open()
-	g.Reconfigure(Options{Tokens: []config.Token{{Name: "new", Token: "new-token-0123456789", Role: "admin"}}, Version: "2"})
+	g.Reconfigure(server.Options{Tokens: []config.Token{{Name: "new", Token: "new-token-0123456789", Role: "admin"}}, Version: "2"})
 	refused(t, "no token", ask(g.Handler(), "GET /", ""), 401, "Authentication is required")
 	w := ask(g.Handler(), "GET /", "", bearerOf("new-token-0123456789"))
 	if w.Code != 200 || !strings.HasPrefix(w.Body.String(), "weir 2\n") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	refused(t, "metrics", ask(g.Handler(), "GET /metrics", "", bearerOf("new-token-0123456789")), 404, "Metrics are not enabled")
-	g.Reconfigure(Options{})
+	g.Reconfigure(server.Options{})
 	if w := ask(g.Handler(), "GET /", ""); w.Code != 200 {
 		t.Errorf("tokens gone: %d", w.Code)
 	}

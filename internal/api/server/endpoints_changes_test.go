@@ -1,4 +1,4 @@
-package admin
+package server_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"weir/config"
 	"weir/control"
+	"weir/internal/api"
 	"weir/overlay"
 )
 
@@ -21,17 +22,19 @@ func (history) Changes(limit int, before uint64) []overlay.Change {
 	return []overlay.Change{{Detail: fmt.Sprint(limit, " before ", before)}}
 }
 
-func (h history) echo(w *Write, what ...any) (*overlay.Result, error) {
+func (history) ChangesOf(bool, int, uint64) []overlay.Change { return nil }
+
+func (h history) echo(w *api.Write, what ...any) (*overlay.Result, error) {
 	return &overlay.Result{Log: fmt.Sprintf("%v note=%s if=%s dry=%t", what, w.Note, w.IfMatch, w.DryRun)}, h.storeErr
 }
 
-func (h history) Apply(w *Write, b *overlay.Batch) (*overlay.Result, error) {
+func (h history) Apply(w *api.Write, b *overlay.Batch) (*overlay.Result, error) {
 	return h.echo(w, b.DeletePolicies)
 }
-func (h history) RestoreChange(w *Write, id uint64) (*overlay.Result, error) {
+func (h history) RestoreChange(w *api.Write, id uint64) (*overlay.Result, error) {
 	return h.echo(w, "restore", id)
 }
-func (h history) RevertChange(w *Write, id uint64) (*overlay.Result, error) {
+func (h history) RevertChange(w *api.Write, id uint64) (*overlay.Result, error) {
 	return h.echo(w, "revert", id)
 }
 

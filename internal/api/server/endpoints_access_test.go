@@ -1,4 +1,4 @@
-package admin
+package server_test
 
 import (
 	"fmt"
@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"weir/config"
+	"weir/internal/api/server"
 )
 
-func TestRoles(t *testing.T) {
+func TestRolesOfEndpoints(t *testing.T) {
 	calls := []struct {
 		line, body, field string
 		none, viewer      int // statuses; an admin is answered 2xx
@@ -110,7 +111,7 @@ func TestRoles(t *testing.T) {
 		path, _, _ = strings.Cut(path, "?")
 		covered[method+" "+path] = true
 	}
-	for _, route := range closed().server.Routes() {
+	for _, route := range closed().Routes() {
 		line := strings.NewReplacer("{pool}", "api", "{address}", "a:1", "{name}", "plan", "{id}", "1", "{key}", "user:1").Replace(route.Pattern)
 		if !covered[line] {
 			t.Errorf("%s is not in the table", line)
@@ -330,8 +331,8 @@ func TestConcurrentReconfigure(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 200 {
-			g.Reconfigure(Options{Tokens: []config.Token{{Name: "a", Token: adminToken, Role: "viewer"}}})
-			g.Reconfigure(Options{})
+			g.Reconfigure(server.Options{Tokens: []config.Token{{Name: "a", Token: adminToken, Role: "viewer"}}})
+			g.Reconfigure(server.Options{})
 		}
 	}()
 	for range 200 {

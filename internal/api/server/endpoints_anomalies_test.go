@@ -1,18 +1,12 @@
-package admin
+package server_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 
 	"weir/analytics"
 )
 
-func (*gateway) MarkAnomaly(*Write, string) error            { return nil }
-func (*gateway) UnmarkAnomaly(*Write, string) error          { return nil }
-func (*gateway) AnnounceEvent(*Write, analytics.Event) error { return nil }
-func (*gateway) CancelEvent(*Write, string) error            { return nil }
-func (*gateway) StepReplay(context.Context) error            { return nil }
 func (*gateway) Anomalies() analytics.Report {
 	return analytics.Report{Anomalies: []analytics.Anomaly{{Status: analytics.Open}, {Status: analytics.Ended}, {Status: analytics.Wrong}}}
 }

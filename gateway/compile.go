@@ -128,7 +128,6 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	if r.Overrides, err = pool.NewOverrides(c); err != nil {
 		return nil, err
 	}
-	r.judged = s.judgedCounter(c.Name, g.Snapshot())
 	if r.ranges, err = g.compileRanges(s, c.Allow, c.Deny); err != nil {
 		return nil, err
 	}
@@ -176,9 +175,6 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	if c.Sticky != "" {
 		r.stickyBy = s.Rules.Index(c.Sticky)
 		reads = append(reads, r.stickyBy)
-	}
-	if len(c.Split) > 0 {
-		s.countSplit(r, g.Snapshot())
 	}
 	g.compileCells(r)
 	r.onlyDecides = c.OnlyDecides()

@@ -192,6 +192,7 @@ func TestIdleStreamIsNoFailureOfItsRoute(t *testing.T) {
 			<-r.Context().Done()
 		}
 		g := newGateway(t, poolYAML("    timeout: "+timeout+"\n", endpoint(t, "http1", silent))+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
+		traffic := g.hub.FollowTraffic()
 		resp, err := http.Get("http://" + front(t, g))
 		if err != nil {
 			t.Fatal(err)
@@ -200,9 +201,15 @@ func TestIdleStreamIsNoFailureOfItsRoute(t *testing.T) {
 		if _, err := io.ReadAll(resp.Body); err == nil {
 			t.Errorf("%s: the response looks complete", value)
 		}
-		eventually(t, func() bool { return g.Outcomes()["all"].Requests == 1 && g.Outcomes()["all"].Failed.Total() >= want })
-		if got := g.Outcomes()["all"].Failed.Total(); got != want {
-			t.Errorf("%s with %s: %d failures, want %d", value, timeout, got, want)
+		var requests, failures uint64
+		eventually(t, func() bool {
+			since := traffic()
+			requests += since.Requests
+			failures += since.Failures
+			return requests == 1 && failures >= want
+		})
+		if failures != want {
+			t.Errorf("%s with %s: %d failures, want %d", value, timeout, failures, want)
 		}
 	}
 	f("{idle: 50ms}", "Content-Type", "text/event-stream", 0)

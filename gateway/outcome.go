@@ -168,7 +168,7 @@ func (x *exchange) locate(e *outcome.Event) {
 	e.Listener = x.client.Listener.Name
 	if x.Route != nil && e.Reason != verdict.NoRoute.String() {
 		e.Route = x.Route.Conf.Name
-		if x.Route.byPool != nil && x.picked != nil && x.picked.Pool != nil {
+		if len(x.Route.Conf.Split) > 0 && x.picked != nil && x.picked.Pool != nil {
 			e.Place.Pool = x.picked.Pool.Name
 		}
 	}
@@ -187,6 +187,11 @@ func (x *exchange) locate(e *outcome.Event) {
 	if r.Caller.Name != "" {
 		e.Caller = outcome.NameID(r.Caller.Name)
 	}
+}
+
+// showsRouteWorks reports whether a request that did not fail went to an endpoint, or got the route's own response.
+func (x *exchange) showsRouteWorks() bool {
+	return x.visit.Tries > 0 || x.relay.Reason == verdict.Pass && x.cache.Route == nil
 }
 
 // countOutcome counts a request that has ended. showsWork is the result of showsRouteWorks.

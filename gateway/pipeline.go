@@ -512,12 +512,7 @@ func (g *Gateway) settle(x *exchange) {
 		failed = failed || out.Code.ServerError()
 	}
 	visit.JudgeTarget(out.Reason, end)
-	cause, counts := x.failure()
-	if x.Route != nil && (counts || works) {
-		x.Route.judged.Add(1)
-		x.countAtPool(cause, counts)
-	}
-	if counts {
+	if cause, counts := x.failure(); counts {
 		metrics.Fail(cause)
 		failed = true
 	}

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -70,9 +69,6 @@ type Snapshot struct {
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route
-	judged    map[string]*atomic.Uint64 // by route: see Gateway.Outcomes
-
-	splits map[string]map[string]*splitCounters // by route and pool
 
 	lean       *Snapshot // see lean.go
 	compiledAt time.Time
@@ -123,10 +119,8 @@ type Route struct {
 	apis   modelapi.Set              // nil: the route has no api
 	byCall map[*modelapi.Call]*Route // its copies for the metered calls
 
-	stickyBy int                       // the index of the dimension, if the split is sticky
-	byPool   map[string]*splitCounters // nil: the route has no split
+	stickyBy int // the index of the dimension, if the split is sticky
 
-	judged  *atomic.Uint64 // see Gateway.Outcomes
 	cells   []poolCell
 	account *budget.Account // see Gateway.firstAccount
 

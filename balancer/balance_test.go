@@ -234,9 +234,7 @@ func TestHashingMovesFewKeys(t *testing.T) {
 					t.Errorf("%v of %d: %s has %.2f of its share", b, n, e.Address(), s)
 				}
 			}
-			if err := p.Drain(c.Endpoints[1].Address); err != nil {
-				t.Fatal(err)
-			}
+			drain(p, c.Endpoints[1].Address)
 			ill := member(t, p, 1)
 			took := map[*Endpoint]int{}
 			for i, e := range owners(p, keys) {
@@ -250,9 +248,7 @@ func TestHashingMovesFewKeys(t *testing.T) {
 			if len(took) < (n-1)*9/10 {
 				t.Errorf("%v of %d: the keys went to only %d", b, n, len(took))
 			}
-			if err := p.Ready(c.Endpoints[1].Address); err != nil {
-				t.Fatal(err)
-			}
+			p.SetDrains(nil)
 			c.Endpoints = c.Endpoints[:n-1]
 			if err := p.Reconfigure(c, second(0)); err != nil {
 				t.Fatal(err)

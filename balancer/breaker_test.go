@@ -127,7 +127,9 @@ func TestBreakerIsItsMachine(t *testing.T) {
 				b.Warn(m.warned)
 			case op == 10:
 				c = drawBreaker(t)
-				b.Reconfigure(c)
+				if b.configure(c) { // Its pool does the same.
+					b.announce(BreakerStateClosed, 0)
+				}
 				m.reconfigure(c)
 			case op < 4 || len(out) == 0:
 				gen, ok := b.Permit(now)
@@ -217,7 +219,7 @@ func TestBreakerHalfOpensEarlyAndTurnsOff(t *testing.T) {
 		}
 	}
 	c.FailureThreshold = 0
-	b.Reconfigure(c)
+	b.configure(c)
 	for range 100 {
 		gen, ok := b.Permit(second(2))
 		if !ok {

@@ -304,9 +304,7 @@ func TestResolve(t *testing.T) {
 		}
 		set()
 		f(10*time.Second, "resolve_failed", "10.0.0.2:8443", "10.0.0.3:8443")
-		if err := p.Drain("api.example:8443"); err != nil {
-			t.Fatal(err)
-		}
+		drain(p, "api.example:8443")
 		set("10.0.0.4")
 		f(time.Second, "draining draining resolve_recovered", "10.0.0.4:8443")
 		if states(p) != "d" {

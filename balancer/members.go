@@ -210,15 +210,10 @@ func (p *Pool) settle(gone []*Endpoint) {
 // SetDrains says which present and future endpoints get no new leases. A key is a configured name, or an ip:port, which overrules its
 // name. An endpoint whose drain ends starts slowly. The pool keeps the map.
 func (p *Pool) SetDrains(drained map[string]bool) {
-	p.editDrains(func(map[string]bool) map[string]bool { return drained })
-}
-
-// editDrains replaces the drains with what edit makes of them, in one step.
-func (p *Pool) editDrains(edit func(old map[string]bool) map[string]bool) {
 	now := p.hooks.Now()
 	p.update.Lock()
 	p.mu.Lock()
-	p.drained = edit(p.drained)
+	p.drained = drained
 	for _, e := range p.members {
 		p.drainLocked(e, p.drains(e), now)
 	}

@@ -114,9 +114,7 @@ func TestEndpointBecomesTheLastWhileShutOut(t *testing.T) {
 	for name, lose := range map[string]func(*Pool){
 		"rolling restart": func(p *Pool) { exchange(t, p, Unreachable, second(3)) },
 		"drain": func(p *Pool) {
-			if err := p.Drain(member(t, p, 1).address); err != nil {
-				t.Fatal(err)
-			}
+			drain(p, member(t, p, 1).address)
 		},
 	} {
 		for _, o := range []Outcome{Unreachable, Failure} {

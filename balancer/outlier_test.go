@@ -127,9 +127,7 @@ func TestTheEjectedAreUsedWhenTheRestIsGone(t *testing.T) {
 	c := Config{Endpoints: hosts(2), Passive: testPassive()}
 	p := newPool(t, c, Hooks{})
 	fail(member(t, p, 0), 5, second(0))
-	if err := p.Drain(c.Endpoints[1].Address); err != nil {
-		t.Fatal(err)
-	}
+	drain(p, c.Endpoints[1].Address)
 	if e := exchange(t, p, Success, second(0)); e != member(t, p, 0) {
 		t.Error("leased what drains")
 	}

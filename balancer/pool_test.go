@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -83,9 +84,7 @@ func TestMisses(t *testing.T) {
 			z.Done(second(1))
 		}
 		for _, e := range c.Endpoints {
-			if err := p.Drain(e.Address); err != nil {
-				t.Fatal(err)
-			}
+			drain(p, e.Address)
 		}
 		f(NoEndpoint, second(2))
 		for _, e := range p.members {
@@ -129,10 +128,17 @@ func TestReconfigureKeepsStateOfTheSame(t *testing.T) {
 	}
 }
 
+// drain adds an address to the drains of p.
+func drain(p *Pool, address string) {
+	drained := map[string]bool{address: true}
+	maps.Copy(drained, p.drained)
+	p.SetDrains(drained)
+}
+
 func TestDrainAndReady(t *testing.T) {
 	j := &journal{}
 	p := newPool(t, Config{Endpoints: hosts(2)}, Hooks{Event: j.note})
-	err := p.Drain("10.0.0.7:80")
+	_, _, err := p.Find("10.0.0.7:80")
 	if err == nil || !strings.Contains(err.Error(), "10.0.0.1:80, 10.0.0.2:80") {
 		t.Errorf("error %v, want one that lists what is known", err)
 	}
@@ -142,9 +148,7 @@ func TestDrainAndReady(t *testing.T) {
 			l.Tunnel()
 		}
 	}
-	if err := p.Drain("10.0.0.1:80"); err != nil {
-		t.Fatal(err)
-	}
+	drain(p, "10.0.0.1:80")
 	if d := j.ev[0].Detail; d != "1 request and 1 tunnel are in progress" {
 		t.Errorf("it began with %q", d)
 	}
@@ -159,8 +163,9 @@ func TestDrainAndReady(t *testing.T) {
 	if s := states(p); s != "dhh" {
 		t.Errorf("states %s after a reload, want dhh", s)
 	}
-	if err := p.Ready("10.0.0.1:80"); err != nil || states(p) != "hhh" {
-		t.Errorf("%v, states %s", err, states(p))
+	p.SetDrains(nil)
+	if s := states(p); s != "hhh" {
+		t.Errorf("states %s after the drain, want hhh", s)
 	}
 	if got := j.kinds(); got != "draining ready" {
 		t.Errorf("events %q", got)

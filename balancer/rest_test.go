@@ -99,16 +99,12 @@ func TestTheLastDoesNotRest(t *testing.T) {
 	if got := states(p); got != "hreh" && got != "rheh" {
 		t.Errorf("%s after an ejection", got)
 	}
-	if err := p.Drain("10.0.0.4:80"); err != nil {
-		t.Fatal(err)
-	}
+	drain(p, "10.0.0.4:80")
 	if got := states(p); got != "hhed" {
 		t.Errorf("%s: one of three may be out", got)
 	}
 	p = f(2, 0.5, "rh")
-	if err := p.Drain("10.0.0.2:80"); err != nil {
-		t.Fatal(err)
-	}
+	drain(p, "10.0.0.2:80")
 	if got := states(p); got != "hd" || exchange(t, p, Success, second(0)) != member(t, p, 0) {
 		t.Errorf("%s: the last one rests", got)
 	}

@@ -66,12 +66,12 @@ func shake(t *testing.T, p *Pool, c Config) {
 		if err := p.Reconfigure(c, now); err != nil {
 			t.Error(err)
 		}
-		_ = p.Drain("10.0.0.2:80")
+		p.SetDrains(map[string]bool{"10.0.0.2:80": true})
 		p.Stats()
 		p.Budget().Share(i % 4)
 		for _, b := range p.AppendBreakers([]PeerBreaker{{"10.0.0.1:80", BreakerStateOpen}}) {
 			p.Hear(b.Address, uint64(i), b.State, now)
 		}
-		_ = p.Ready("10.0.0.2:80")
+		p.SetDrains(nil)
 	}
 }

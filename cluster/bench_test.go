@@ -21,7 +21,7 @@ func BenchmarkBroadcast(b *testing.B) {
 	for i := range 10 {
 		cfg := Config{Name: fmt.Sprint("n", i), Bind: "127.0.0.1:0", Keys: [][]byte{key(1)}}
 		if first != nil {
-			cfg.Join = []string{first.Address().String()}
+			cfg.Join = []string{first.transport.advertise.String()}
 		}
 		c, err := Start(context.Background(), cfg, deaf{})
 		if err != nil {

@@ -46,7 +46,7 @@ func TestJoin(t *testing.T) {
 	}
 	eventually(t, "a merges the states of those that join it", func() bool { return a.has("state of b") && b.has("state of c") })
 	m := c.member("a")
-	if m.ID != ID("a") || m.Zone != "z-a" || m.Version != "1.2" || m.Address != a.Address() || m.State != Alive || time.Since(m.Since) > patience || m.Self {
+	if m.ID != ID("a") || m.Zone != "z-a" || m.Version != "1.2" || m.Address != a.transport.advertise || m.State != Alive || time.Since(m.Since) > patience || m.Self {
 		t.Errorf("%+v", m)
 	}
 	eventually(t, "round trips are measured", func() bool { return a.member("b").RTT > 0 && a.member("c").RTT > 0 })
@@ -115,7 +115,7 @@ func TestLeave(t *testing.T) {
 	// and comes back, elsewhere
 	c2 := start(t, "c", nil, a.addr())
 	eventually(t, "it is a member again", func() bool { return a.sees("a", "b", "c") && b.sees("a", "b", "c") && c2.sees("a", "b", "c") })
-	if m := a.member("c"); m.State != Alive || m.Address != c2.Address() {
+	if m := a.member("c"); m.State != Alive || m.Address != c2.transport.advertise {
 		t.Errorf("%+v", m)
 	}
 }
@@ -136,12 +136,12 @@ func TestLeaveInNoTime(t *testing.T) {
 func TestCrashAndRestartElsewhere(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, nil)
-	old := c.Address()
+	old := c.transport.advertise
 	c.Close()
 	crash := time.Now()
 	c2 := start(t, "c", nil, a.addr()) // another port, before anybody noticed
 	eventually(t, "the old one is dead, the new one a member", func() bool {
-		return a.member("c").Address == c2.Address() && b.member("c").Address == c2.Address() && c2.sees("a", "b", "c") && a.sees("a", "b", "c") && b.sees("a", "b", "c")
+		return a.member("c").Address == c2.transport.advertise && b.member("c").Address == c2.transport.advertise && c2.sees("a", "b", "c") && a.sees("a", "b", "c") && b.sees("a", "b", "c")
 	})
 	t.Logf("let in %v after the crash", time.Since(crash))
 	if a.told("c") || b.told("c") {
@@ -150,7 +150,7 @@ func TestCrashAndRestartElsewhere(t *testing.T) {
 	if !a.logged.has("Updating address for left or failed node c") && !b.logged.has("Updating address for left or failed node c") {
 		t.Error("it was let in only when memberlist had forgotten the old one")
 	}
-	if old == c2.Address() {
+	if old == c2.transport.advertise {
 		t.Fatal("the test needs another port")
 	}
 	eventually(t, "frames of the new one are taken", func() bool {
@@ -167,7 +167,7 @@ func TestCrashAndRestartElsewhere(t *testing.T) {
 func TestCrashIsNoticed(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, nil)
-	at := c.Address().String()
+	at := c.transport.advertise.String()
 	c.Close()
 	crash := time.Now()
 	eventually(t, "one of the others notices", func() bool { return a.sees("a", "b") || b.sees("a", "b") })
@@ -191,7 +191,7 @@ func TestCrashIsNoticed(t *testing.T) {
 func TestQuickRestartInPlace(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, nil)
-	at := c.Address().String()
+	at := c.transport.advertise.String()
 	c.Close()
 	c2 := start(t, "c", func(cfg *Config) { cfg.Bind, cfg.Zone = at, "new" }, a.addr())
 	took := eventually(t, "its new self is known", func() bool { return a.member("c").Zone == "new" && b.member("c").Zone == "new" })
@@ -208,7 +208,7 @@ func TestPingFindsAnotherInstance(t *testing.T) {
 	a := start(t, "a", nil)
 	b := start(t, "b", nil, a.addr())
 	eventually(t, "two members", func() bool { return a.sees("a", "b") && b.sees("a", "b") })
-	pinged := &memberlist.Node{Name: "b", Addr: b.Address().Addr().AsSlice(), Port: b.Address().Port()}
+	pinged := &memberlist.Node{Name: "b", Addr: b.transport.advertise.Addr().AsSlice(), Port: b.transport.advertise.Port()}
 	rejoinsAfter := func(payload []byte) uint64 {
 		delegate{a.Cluster}.NotifyPingComplete(pinged, time.Millisecond, payload)
 		a.Rejoin(t.Context())
@@ -263,7 +263,7 @@ func TestStartedApart(t *testing.T) {
 func TestSeedComesLater(t *testing.T) {
 	t.Parallel()
 	a := start(t, "a", nil)
-	at := a.Address()
+	at := a.transport.advertise
 	a.Close()
 	b := start(t, "b", nil, fmt.Sprintf("localhost:%d", at.Port()))
 	if !b.sees("b") {

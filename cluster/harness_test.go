@@ -169,7 +169,7 @@ type node struct {
 	logged *logBuffer
 }
 
-func (n *node) addr() string { return n.Address().String() }
+func (n *node) addr() string { return n.transport.advertise.String() }
 
 type logBuffer struct {
 	mu sync.Mutex
@@ -246,7 +246,7 @@ func (n *node) member(name string) Member {
 func (n *node) cut(to ...*node) {
 	var away []netip.AddrPort
 	for _, o := range to {
-		away = append(away, o.Address())
+		away = append(away, o.transport.advertise)
 	}
 	f := func(a netip.AddrPort) bool { return slices.Contains(away, a) }
 	n.transport.block.Store(&f)

@@ -124,7 +124,7 @@ func TestDuplicateName(t *testing.T) {
 	if a.got("from the second") || a.has("state of the second b") {
 		t.Error("it was taken for the first one")
 	}
-	if m := a.member("b"); m.Address != b.Address() || m.State != Alive {
+	if m := a.member("b"); m.Address != b.transport.advertise || m.State != Alive {
 		t.Errorf("%+v", m)
 	}
 	if s := a.Stats(); s.Conflicts == 0 || s.Alive != 3 {
@@ -132,7 +132,7 @@ func TestDuplicateName(t *testing.T) {
 	}
 	b.Close()
 	eventually(t, "it is let in when the first one is dead", func() bool {
-		return a.member("b").Address == b2.Address() && a.sees("a", "b", "c")
+		return a.member("b").Address == b2.transport.advertise && a.sees("a", "b", "c")
 	})
 	hears(t, b2, a, "let in")
 	hears(t, a, b2, "let in")

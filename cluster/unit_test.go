@@ -72,22 +72,12 @@ func TestStartTakenPort(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	k, err := ParseKey(NewKey())
+	k, err := base64.StdEncoding.DecodeString(NewKey())
 	if err != nil || len(k) != 32 {
 		t.Error(k, err)
 	}
 	if a, b := NewKey(), NewKey(); a == b {
 		t.Error("the same key twice")
-	}
-	for _, n := range []int{16, 24, 32} {
-		if k, err := ParseKey(" " + base64.StdEncoding.EncodeToString(make([]byte, n)) + "\n"); err != nil || len(k) != n {
-			t.Errorf("%d bytes: %v", n, err)
-		}
-	}
-	for _, bad := range []string{"", "secret!secret!", base64.StdEncoding.EncodeToString([]byte("secretsecret"))} {
-		if _, err := ParseKey(bad); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: %v", bad, err)
-		}
 	}
 }
 

@@ -61,7 +61,6 @@ type composition struct {
 	spans        fileSpans
 	emptyFiles   []string // included files without a value
 	addressFiles addrlist.Files
-	denyFiles    map[string]bool     // the address lists that some deny names
 	variables    []Substitution      // in the names of files and of shared settings
 	itemLines    map[string][]int    // the line of each item, by section; nil without include
 	shared       map[int][]SharedUse // by the index of the route
@@ -83,7 +82,6 @@ func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), f
 	c.composition = composition{
 		inputs:       inputs,
 		addressFiles: addrlist.Files{},
-		denyFiles:    map[string]bool{},
 		shared:       map[int][]SharedUse{},
 		ownKeys:      map[int]*yaml.Node{},
 	}

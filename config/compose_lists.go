@@ -51,9 +51,6 @@ func (r listReader) read(list *yaml.Node, path string) {
 			continue
 		}
 		file := r.inputs.findList(strings.TrimPrefix(text, addrlist.Prefix))
-		if strings.HasSuffix(path, ".deny") {
-			r.denyFiles[file] = true
-		}
 		if _, known := r.parsed[file]; !known {
 			r.parsed[file] = r.parse(file, n, path)
 		}

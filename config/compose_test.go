@@ -214,7 +214,7 @@ func TestIncludedFileCutAtEveryByte(t *testing.T) {
 	}
 }
 
-func TestOpenedSince(t *testing.T) {
+func TestExposuresOfAnIncludedFile(t *testing.T) {
 	edit := func(old, with string) folder {
 		return folder{"teams/a.yaml": strings.Replace(guardedTeam, old, with, 1)}
 	}
@@ -230,7 +230,7 @@ func TestOpenedSince(t *testing.T) {
 		{edit("deny:", "#"), "lost its deny list", false},
 	} {
 		before := loadGuardedTeam(t)
-		all, suspect := c.change.mustLoadWithHoles(t).OpenedSince(before)
+		all, suspect := c.change.mustLoadWithHoles(t).exposedSince(before)
 		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
 			t.Errorf("%v: got %v and %v", c.change, all, suspect)
 		}
@@ -281,10 +281,7 @@ func TestEndOfMaintenanceOpensNothing(t *testing.T) {
 }
 
 func TestProtectedRouteMayReplaceItsMaintenancePage(t *testing.T) {
-	before := loadGuardedTeam(t)
-	if ids := before.VanishedSince(before); ids != nil {
-		t.Errorf("%v have vanished without a change", ids)
-	}
+	loadGuardedTeam(t)
 	during := folder{"teams/a.yaml": "routes: [{name: down, match: {path: '/staff/*'}, respond: {status: 503}}]"}.mustLoadWithHoles(t)
 	after := folder{"teams/a.yaml": "routes: [{name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]"}.mustLoadWithHoles(t)
 	if all, _ := after.exposedSince(during); all != nil {
@@ -373,25 +370,8 @@ routes: [{name: r, pool: p, use: [a, b], refusals: [{status: 401, body: own}]}]
 	}
 }
 
-func TestSavedFiles(t *testing.T) {
-	whole := loadGuardedTeam(t)
-	saved := whole.SaveFiles()
-	for text, isDamaged := range map[string]bool{"-": true, guardedTeam[:strings.Index(guardedTeam, "    auth")]: true, routeA: false} {
-		now := folder{"teams/a.yaml": text}.mustLoadWithHoles(t)
-		if before, err := now.FromSaved(saved); err != nil || before.Hash() != whole.Hash() {
-			t.Errorf("%q: the copy differs from the original, with the error %v", text, err)
-		}
-		if repaired, err := now.Repaired(saved); err != nil || (repaired.Hash() == whole.Hash()) != isDamaged {
-			t.Errorf("%q: only a damaged file must be restored, and the error is %v", text, err)
-		}
-	}
-	if _, err := whole.FromSaved(saved[:len(saved)/2]); err == nil {
-		t.Error("half of a copy is accepted")
-	}
-}
-
 func TestAnotherReleaseDirectory(t *testing.T) {
-	saved := loadGuardedTeam(t).SaveFiles()
+	loadGuardedTeam(t)
 	folder{
 		"next/main.yaml":    doorMain,
 		"next/l.txt":        "10.0.0.1\n",
@@ -400,9 +380,6 @@ func TestAnotherReleaseDirectory(t *testing.T) {
 	next, err := Source{Name: "next/main.yaml"}.Load()
 	if err != nil {
 		t.Fatal(err)
-	}
-	if got := next.GuardsLostSince(saved).Error(); !strings.Contains(got, "next/teams/a.yaml") {
-		t.Errorf("the missing file is not reported: %s", got)
 	}
 	for _, got := range []Faults{next.AccessWarnings(), next.Warnings(time.Time{})} {
 		if !strings.Contains(got.Error(), "and ignores next/l.txt") {

@@ -88,7 +88,7 @@ func TestValidCorpus(t *testing.T) {
 		t.Fatalf("%d files, %v", len(files), err)
 	}
 	for _, file := range files {
-		if _, err := Load(file, corpusEnv); err != nil {
+		if _, err := parseFile(file, corpusEnv); err != nil {
 			t.Errorf("%v", err)
 		}
 	}

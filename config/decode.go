@@ -270,7 +270,6 @@ func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 	if text != n.Value {
 		d.expanded[text] = n.Value
 		d.noteVariables(v.Type(), n.Value, text)
-		d.noteUses(v.Type(), n.Value)
 	}
 	if d.yaml11 && v.Kind() == reflect.Bool {
 		text = yaml11Bool(text)

@@ -34,7 +34,6 @@ type document struct {
 	written  map[string]string // paths as the file has them, by where they were found
 
 	substitutions map[string][]Substitution // by top-level key
-	uses          variableUses
 
 	// A renewal of secrets takes the other input files as they were, so that none can hold it up.
 	renewal  bool
@@ -53,9 +52,6 @@ type document struct {
 
 	otel   otelNotes
 	review *Review // It is nil unless the configuration was loaded for a review.
-
-	retired    []exposure.Retirement // The latest comes first. See [Config.RecordRetiredServers].
-	isFromPeer bool                  // See [Config.IsFromPeer].
 
 	// For Warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline

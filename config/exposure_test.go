@@ -170,20 +170,6 @@ func TestSharedAuthBecomesOptional(t *testing.T) {
 	}
 }
 
-func TestGuardsLostInsideAList(t *testing.T) {
-	const start = "routes:\n- name: a\n  pool: p\n"
-	for kept, lost := range map[string]string{
-		"  deny:\n  - 10.0.0.1\n":                                "  - 10.0.0.2\n",
-		"  auth:\n    require: [key]\n    scopes:\n    - read\n": "    - write\n",
-	} {
-		loadGuardedTeam(t)
-		saved := folder{"teams/a.yaml": start + kept + lost}.mustLoadWithHoles(t).SaveFiles()
-		if got := (folder{"teams/a.yaml": start + kept}).mustLoadWithHoles(t).GuardsLostSince(saved); len(got) != 1 {
-			t.Errorf("without %q: got %v, want one route", lost, got)
-		}
-	}
-}
-
 func TestGuardsThatGoWithAnotherChange(t *testing.T) {
 	const main = `listeners: [{name: web, address: ':8000'}]
 pools: [{name: blue, endpoints: [{address: 'blue.test:80'}]}]

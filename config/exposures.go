@@ -27,7 +27,7 @@ type Exposure struct {
 func (c *Config) ExposedSince(previous *Config) []Exposure {
 	e := newEdit(previous, c)
 	maps.DeleteFunc(e.damage, func(file, _ string) bool { return c.Inputs().included[file].isKept })
-	e.findAll(nil)
+	e.findAll()
 	return e.withoutSecrets(e.all)
 }
 
@@ -36,7 +36,7 @@ func (c *Config) ExposedSince(previous *Config) []Exposure {
 func (c *Config) exposedByLostFiles(previous *Config) []Exposure {
 	e := newEdit(previous, c)
 	if len(e.damage) > 0 {
-		e.findInRoutes(nil)
+		e.findInRoutes()
 	}
 	return e.withoutSecrets(e.vanished)
 }
@@ -55,17 +55,6 @@ func (c *Config) ProtectedFiles() (files []string) {
 	return slices.Compact(files)
 }
 
-// faultsOf returns the messages of the first exposures.
-func faultsOf(exposures []Exposure) (all Faults) {
-	for _, e := range exposures[:min(len(exposures), maxListed)] {
-		all = append(all, Fault{Message: e.Message})
-	}
-	if len(exposures) > maxListed {
-		all = append(all, Fault{Message: fmt.Sprintf("only %d of %d exposures are listed", maxListed, len(exposures))})
-	}
-	return all
-}
-
 // edit compares two configurations.
 type edit struct {
 	was, now *Config
@@ -78,9 +67,9 @@ func newEdit(was, now *Config) *edit {
 	return &edit{was: was, now: now, damage: now.Inputs().damageSince(was.Inputs())}
 }
 
-func (e *edit) findAll(retired []exposure.Retirement) {
+func (e *edit) findAll() {
 	e.findInListeners()
-	e.findInRoutes(retired)
+	e.findInRoutes()
 	e.findInPolicies()
 	e.findInPools()
 	e.findInShaping()
@@ -124,8 +113,8 @@ func (e *edit) addRoute(i int, message, detail string, mayBeVanished bool) {
 	}
 }
 
-func (e *edit) findInRoutes(retired []exposure.Retirement) {
-	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now), retired)
+func (e *edit) findInRoutes() {
+	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now))
 	previous := e.was.routeSet().ByName()
 	current := e.now.routeSet().Routes
 	for _, x := range found {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -91,13 +90,13 @@ func TestOnlyDeletedAndEmptyFilesAreLost(t *testing.T) {
 	}
 }
 
-func TestLongListOfExposuresIsCut(t *testing.T) {
+func TestLongListOfExposuresIsComplete(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const rest = "  - {name: rest, pool: p}"
 	before := folder{"main.yaml": doorBase + "routes:\n" + numberedRoutes(30, "{name: r#, match: {path: /r#}, pool: p, allow: [10.0.0.1]}") + rest}.mustLoad(t)
 	all := folder{"main.yaml": doorBase + "routes:\n" + rest}.mustLoad(t).ExposedSince(before)
-	if got := faultsOf(all); len(all) != 30 || len(got) != maxListed+1 || got[maxListed].Message != "only 20 of 30 exposures are listed" {
-		t.Errorf("got %v", got)
+	if len(all) != 30 {
+		t.Errorf("got %d exposures, want 30: %v", len(all), all)
 	}
 }
 
@@ -141,8 +140,8 @@ func TestListenerThatStopsRequiringCertificates(t *testing.T) {
 
 func TestConfigsThatWereNotLoaded(t *testing.T) {
 	page := &Config{Routes: []Route{{Name: "down", Respond: &Respond{Status: 503}}}}
-	if files, pages := new(Config).ProtectedFiles(), page.PagesAddedSince(new(Config)); files != nil || !slices.Equal(pages, []string{"down"}) {
-		t.Errorf("got %v and %v", files, pages)
+	if files := new(Config).ProtectedFiles(); files != nil {
+		t.Errorf("got the protected files %v, want none", files)
 	}
 	loaded := mustParse(t, openRoute)
 	edited := *loaded
@@ -152,27 +151,14 @@ func TestConfigsThatWereNotLoaded(t *testing.T) {
 	}
 }
 
-// The release d5005b3 wrote the copy for the files of loadGuardedTeam.
-func TestReleasedCopyOfFiles(t *testing.T) {
-	saved, err := os.ReadFile("testdata/included-d5005b3.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := loadGuardedTeam(t)
-	now := folder{"teams/a.yaml": "-"}.mustLoadWithHoles(t)
-	before, err := now.FromSaved(saved)
-	if err != nil || before.Hash() != whole.Hash() {
-		t.Fatalf("the copy differs from the original, with the error %v", err)
-	}
-	if _, suspect := now.OpenedSince(before); len(suspect) != 1 || len(now.GuardsLostSince(saved)) != 1 || whole.GuardsLostSince(saved) != nil {
-		t.Errorf("got %v and %v", suspect, now.GuardsLostSince(saved))
-	}
-	if repaired, err := now.Repaired(saved); err != nil || repaired.Hash() != whole.Hash() {
-		t.Errorf("the missing file is not restored, with the error %v", err)
-	}
-}
-
 // exposedSince returns what weir reports of an edit, and what makes it keep a lost file.
 func (c *Config) exposedSince(previous *Config) (all, vanished Faults) {
 	return faultsOf(c.ExposedSince(previous)), faultsOf(c.exposedByLostFiles(previous))
+}
+
+func faultsOf(exposures []Exposure) (all Faults) {
+	for _, e := range exposures {
+		all = append(all, Fault{Message: e.Message})
+	}
+	return all
 }

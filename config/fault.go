@@ -66,8 +66,6 @@ type faultList struct {
 
 	review   *Review // It may be nil.
 	explains bool    // whether faults get a Problem and a Kind
-
-	ignored *regexp.Regexp // It matches the paths whose faults are not recorded. It may be nil.
 }
 
 // add records a fault of the value at path. The message is one line, prefixed with the path.
@@ -76,7 +74,7 @@ func (l *faultList) add(p yamltree.Place, path, format string, args ...any) {
 		return
 	}
 	l.mark(path)
-	if l.full() || l.ignored != nil && l.ignored.MatchString(path) {
+	if l.full() {
 		return
 	}
 	if l.spans == nil && l.lines > 0 && p.Line > l.lines { // the library places what is missing at the end behind it

@@ -103,7 +103,7 @@ func saveEveryFile(t *testing.T, form string) string {
 
 func TestEveryCertificateIsReadAndWarnedOf(t *testing.T) {
 	for form := range savedForms("") {
-		c, err := Load(saveEveryFile(t, form), noEnv)
+		c, err := parseFile(saveEveryFile(t, form), noEnv)
 		if err != nil {
 			t.Fatalf("%s: %v", form, err)
 		}
@@ -117,7 +117,7 @@ func TestFilesBesideTheConfiguration(t *testing.T) {
 	path, elsewhere := saveEveryFile(t, "plain"), t.TempDir()
 	loadFrom := func(dir string) *Config {
 		t.Chdir(dir)
-		c, err := Load(path, noEnv)
+		c, err := parseFile(path, noEnv)
 		if err != nil {
 			t.Fatal(err)
 		}

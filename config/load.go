@@ -32,7 +32,7 @@ func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
 	for _, f := range files {
 		p.secrets[f.Key] = f
 	}
-	return c.rebuild(p, s.text, s.inputs.clone())
+	return c.rebuild(p)
 }
 
 // build decodes and checks the tree with overrides in it. The Config is nil if there are faults.
@@ -48,7 +48,6 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		overrides: overrides,
 		expanded:  map[string]string{},
 		written:   map[string]string{},
-		uses:      variableUses{compared: map[string]string{}, visible: map[string]bool{}},
 		secrets:   map[string]SecretFile{},
 		found:     map[string]string{},
 		bodies:    map[string]string{},
@@ -63,7 +62,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	if p.previous != nil {
 		c.source.renew(p.previous)
 	}
-	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys, explains: p.explains}
+	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, explains: p.explains}
 	if p.review != nil {
 		c.source.review = p.review
 		c.source.renewal = true // A review reads no certificates, key sets or password files either.
@@ -91,18 +90,16 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	return &c, faults
 }
 
-// rebuild uses p to build a configuration from the given files, with c's overrides. Unless p has variables, it gets c's.
-func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error) {
+// rebuild uses p to build c again, from the same files, variables and overrides.
+func (c *Config) rebuild(p *parser) (*Config, error) {
 	s := c.source
 	p.path = s.dir
 	p.name = s.name
 	p.dataHome = s.dataHome
-	if p.env == nil {
-		p.env = s.env
-	}
-	p.inputs = inputs
+	p.env = s.env
+	p.inputs = s.inputs.clone()
 	p.hasGeneratedRoutes = c.HasGeneratedRoutes
-	if err := p.read(main); err != nil {
+	if err := p.read(s.text); err != nil {
 		return nil, err
 	}
 	built, faults := p.build(s.overrides)

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"regexp"
-
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
@@ -17,8 +15,6 @@ type parser struct {
 	secrets  map[string]SecretFile // by key; their files are not read again
 	previous *document             // set for a renewal of its secrets
 	review   *Review               // set by Source.LoadForReview
-
-	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
 
 	hasGeneratedRoutes bool // see Source.GeneratedRoutes
 	hasRun             bool // see Source.HasRun

@@ -48,7 +48,7 @@ func TestPressureDefaults(t *testing.T) {
 }
 
 func TestPressureValues(t *testing.T) {
-	c, err := Load("testdata/valid/pressure.yaml", corpusEnv)
+	c, err := parseFile("testdata/valid/pressure.yaml", corpusEnv)
 	if err != nil {
 		t.Fatal(err)
 	}

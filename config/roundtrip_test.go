@@ -18,7 +18,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("drawn: %v", err)
 		}
-		text, err := yaml.Marshal(want)
+		text, err := want.MarshalJSON()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ func TestViperKeepsFaults(t *testing.T) {
 		t.Fatal("no files")
 	}
 	for _, file := range files {
-		_, want := Load(file, os.LookupEnv)
+		_, want := parseFile(file, os.LookupEnv)
 		if _, got := (Source{Name: file}).Load(); !reflect.DeepEqual(got, want) {
 			t.Errorf("got\n%v\nwant\n%v", got, want)
 		}

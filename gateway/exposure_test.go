@@ -171,6 +171,24 @@ func checkExamples(t *rapid.T, s *Snapshot, messages config.Faults) int {
 	return len(examples)
 }
 
+// hasMaintenancePage reports whether a redirect for all paths takes every request of a protected route.
+func hasMaintenancePage(s *Snapshot) bool {
+	for i, page := range s.Conf.Routes {
+		if page.Redirect == nil || page.Match.Path != "/*" || page.Match.Listeners != nil {
+			continue
+		}
+		for j := i + 1; j < len(s.Conf.Routes); j++ {
+			r := &s.Conf.Routes[j]
+			isProtected := r.Allow != nil || r.Match.Listeners != nil
+			forwards := r.Redirect == nil && r.Respond == nil
+			if isProtected && forwards && s.Table.Covers(i, j) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // doorEdit is a random edit, with the warnings about it.
 type doorEdit struct {
 	routes        []namedRoute // The first one is protected.
@@ -186,13 +204,12 @@ func drawDoorEdit(t *rapid.T, g *Gateway, listeners string) doorEdit {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// No other exported function tells maintenance pages from other routes.
-		if c.PagesAddedSince(new(config.Config)) != nil {
-			t.Skip("the comparison looks behind maintenance pages, and requests don't")
-		}
 		s, err := g.Compile(c)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if hasMaintenancePage(s) {
+			t.Skip("the comparison looks behind maintenance pages, and requests don't")
 		}
 		return s
 	}

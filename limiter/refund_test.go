@@ -369,14 +369,14 @@ func TestWaiting(t *testing.T) {
 	l := newSpec(t, Spec{Algorithm: Concurrency, Rate: Rate{N: 1}}, Options{})
 	_, leave := l.Await(key(1))
 	l.Await(key(2))
-	if l.Waiting() != 2 {
-		t.Errorf("%d wait", l.Waiting())
+	if l.waiters.n.Load() != 2 {
+		t.Errorf("%d wait", l.waiters.n.Load())
 	}
 	leave()
 	var c Charge
 	c.Add(l, key(2), 1)
 	c.Take(0)
-	if c.Settle(0); l.Waiting() != 0 {
-		t.Errorf("%d wait", l.Waiting())
+	if c.Settle(0); l.waiters.n.Load() != 0 {
+		t.Errorf("%d wait", l.waiters.n.Load())
 	}
 }

@@ -38,12 +38,6 @@ type GateConfig struct {
 	// LongWait replaces MaxWait until clients give up in the queue, or it runs out. It returns once MaxWait has refused no
 	// request for a while. 0 turns it off.
 	LongWait time.Duration
-
-	// TestLength is the queue's length while an adaptive limit is being tested. Requests may then wait for up to 10 s, and
-	// only then.
-	//
-	// Deprecated: Use LongWait.
-	TestLength int
 }
 
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
@@ -279,9 +273,6 @@ func (g *Gate) pushLocked(w *waiter, c Class, wait time.Duration, victim *waiter
 // boundsLocked returns how many requests may wait, and the short wait. Under a Lease they can always wait for an answer.
 func (g *Gate) boundsLocked() (length int, wait time.Duration) {
 	length = g.config.MaxLength
-	if g.config.TestLength > length && g.meetsTestLocked(g.now) {
-		length = g.config.TestLength
-	}
 	if g.lease == nil {
 		return length, g.config.MaxWait
 	}
@@ -462,9 +453,6 @@ func (g *Gate) limitLocked(now mono.Time) {
 // places and deadlines. Passing the same Estimator keeps what it has learned.
 func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	c.check()
-	if c.TestLength > 0 {
-		c.LongWait = testWait
-	}
 	g.reshape.Lock()
 	defer g.reshape.Unlock()
 	t := g.tuner.Load()

@@ -8,7 +8,7 @@ import (
 	"weir/internal/capacity/overload"
 )
 
-var queuesInTests = GateConfig{Limit: 1, MaxLength: 1, MaxWait: time.Second, TestLength: 3}
+var queuesInTests = GateConfig{Limit: 1, MaxLength: 3, MaxWait: time.Second, LongWait: 10 * time.Second}
 
 func TestDispatcherMakesNoForecastDuringATest(t *testing.T) {
 	d := NewDispatcher(queuesInTests)

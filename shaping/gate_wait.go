@@ -22,9 +22,6 @@ const (
 	calmWaits = 10
 	// emptyWaits replaces it while the queue is empty. Otherwise, regular bursts at an idle server would keep the short wait.
 	emptyWaits = 4
-
-	// testWait is the long wait that GateConfig.TestLength stands for.
-	testWait = 10 * time.Second
 )
 
 // waitChoice is the evidence for the short wait. The gate's mutex guards it.
@@ -39,9 +36,6 @@ type waitChoice struct {
 
 // hasLongWaitLocked reports whether requests may wait for LongWait now.
 func (g *Gate) hasLongWaitLocked() bool {
-	if g.config.TestLength > 0 {
-		return g.meetsTestLocked(g.now)
-	}
 	return g.config.LongWait > 0 && !g.wantsShortLocked(g.now) && !g.choice.byFleet
 }
 

@@ -175,18 +175,6 @@ func TestEarlyDeadlinesDoNotKeepTheShortWait(t *testing.T) {
 	})
 }
 
-func TestLengthAppliesOnlyDuringATest(t *testing.T) {
-	withFullGate(t, 0, func(g *fullGate) {
-		g.Reshape(GateConfig{Limit: 1, MaxLength: 1, MaxWait: shortWait, TestLength: 3}, 0)
-		g.ask(1, patientAsk, QueueTimeout, shortWait)
-		g.ask(1, patientAsk, QueueFull, 0)
-		g.expectWait(time.Second, shortWait)
-		g.overload.Store(&overload.Status{State: overload.Testing})
-		g.ask(3, patientAsk, QueueTimeout, testWait)
-		g.ask(1, patientAsk, QueueFull, 0)
-	})
-}
-
 func TestClosedTabIsOneCancellation(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
 		g.giveUpAfter(30, time.Second)

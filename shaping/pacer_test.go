@@ -13,9 +13,30 @@ import (
 	"weir/internal/base/mono"
 )
 
+func newPacer(c PacerConfig) (*Pacer, error) {
+	p := new(Pacer)
+	return p, p.Reshape(c, 0)
+}
+
+// waitFor books n bytes, and returns how long after now they may be sent.
+func (p *Pacer) waitFor(n int, now mono.Time) time.Duration {
+	_, wait := p.reserve(n, now)
+	return wait
+}
+
+// cancelLast gives back the last n bytes that were booked.
+func (p *Pacer) cancelLast(n int, now mono.Time) { p.cancel(p.booked+p.given, n, now) }
+
+// chunk returns how many bytes to write at a time when so many connections share p.
+func (p *Pacer) chunk(connections int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return min(piece(p.clock.rate, p.burst, connections), maxPiece)
+}
+
 func mustPacer(t testing.TB, rate, burst int64) *Pacer {
 	t.Helper()
-	p, err := NewPacer(PacerConfig{rate, burst})
+	p, err := newPacer(PacerConfig{rate, burst})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +47,7 @@ func TestPacerTableOfTime(t *testing.T) {
 	p := mustPacer(t, 1000, 500) // a byte a millisecond
 	f := func(ms int64, n int, want time.Duration) {
 		t.Helper()
-		if got := p.Reserve(n, mono.Time(ms*1e6)); got != want {
+		if got := p.waitFor(n, mono.Time(ms*1e6)); got != want {
 			t.Errorf("at %d ms, %d bytes: wait %v, want %v", ms, n, got, want)
 		}
 	}
@@ -42,14 +63,14 @@ func TestPacerTableOfTime(t *testing.T) {
 	f(2000, 500, 0)  // full again
 	f(2000, 2000, 2000*ms)
 	f(2001, 0, 1999*ms)
-	p.Cancel(2000, 2010*1e6)
+	p.cancelLast(2000, 2010*1e6)
 	f(2010, 10, 0)
 	f(2010, 10, 10*ms)
 }
 
 func TestPacerRefusesNonsense(t *testing.T) {
 	for _, c := range []PacerConfig{{}, {Rate: -1}, {Rate: 1, Burst: -1}, {Rate: MaxPace + 1}, {Rate: 1, Burst: MaxPace + 1}} {
-		if p, err := NewPacer(c); err == nil || p != nil {
+		if _, err := newPacer(c); err == nil {
 			t.Errorf("%+v is a pacer", c)
 		}
 	}
@@ -109,7 +130,7 @@ func TestPacerNeverExceeds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := rapid.Int64Range(1, 1<<36).Draw(t, "rate")
 		burst := rapid.Int64Range(1, 1<<20).Draw(t, "burst")
-		p, err := NewPacer(PacerConfig{rate, burst})
+		p, err := newPacer(PacerConfig{rate, burst})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,9 +140,9 @@ func TestPacerNeverExceeds(t *testing.T) {
 		for range rapid.IntRange(1, 60).Draw(t, "pieces") {
 			now = now.Add(time.Duration(rapid.Int64Range(-step/10, step).Draw(t, "later")))
 			n := int(rapid.Int64Range(0, burst).Draw(t, "n"))
-			wait := p.Reserve(n, now)
+			wait := p.waitFor(n, now)
 			if wait > 0 && rapid.Bool().Draw(t, "gone") {
-				p.Cancel(n, now.Add(wait/2))
+				p.cancelLast(n, now.Add(wait/2))
 				continue
 			}
 			all = append(all, sent{now.Add(wait), int64(n)})
@@ -144,7 +165,7 @@ func TestPacerIsTight(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := rapid.Int64Range(1, 1<<34).Draw(t, "rate")
 		burst := rapid.Int64Range(1, 1<<24).Draw(t, "burst")
-		p, _ := NewPacer(PacerConfig{rate, burst})
+		p, _ := newPacer(PacerConfig{rate, burst})
 		step := max(1, burst*2e9/rate)
 		level, now, last := big.NewRat(burst, 1), mono.Time(0), mono.Time(0)
 		for range rapid.IntRange(1, 60).Draw(t, "pieces") {
@@ -157,7 +178,7 @@ func TestPacerIsTight(t *testing.T) {
 			n := rapid.Int64Range(0, burst).Draw(t, "n")
 			level.Sub(level, big.NewRat(n, 1))
 			due := new(big.Rat).Mul(new(big.Rat).Neg(level), big.NewRat(1e9, rate)) // ns
-			got := p.Reserve(int(n), now)
+			got := p.waitFor(int(n), now)
 			low, _ := due.Float64()
 			want, slack := max(low, 0), 3+61*1e9/float64(rate) // a byte for every pause, at most
 			if low > -slack {
@@ -176,7 +197,7 @@ func TestPacerLongRun(t *testing.T) {
 	f := func(rate int64, connections int) {
 		t.Helper()
 		p := mustPacer(t, rate, 0)
-		piece := p.Chunk(connections)
+		piece := p.chunk(connections)
 		end := mono.Time(min(200e9, max(6e9, 20_000*int64(piece)*1e9/rate)))
 		ready := make([]mono.Time, connections)
 		bytes, waits := int64(0), 0
@@ -188,7 +209,7 @@ func TestPacerLongRun(t *testing.T) {
 				}
 			}
 			now := ready[c]
-			wait := p.Reserve(piece, now)
+			wait := p.waitFor(piece, now)
 			if now.Add(wait) > end {
 				break
 			}
@@ -221,7 +242,7 @@ func TestPacerDoesNotDrift(t *testing.T) {
 	now := mono.Time(12345)
 	start := now
 	for range pieces {
-		now = now.Add(p.Reserve(n, now))
+		now = now.Add(p.waitFor(n, now))
 	}
 	// Every Reserve comes within a burst of the one before, a byte: nothing is lost but the rounding of each pause.
 	exact := (pieces*n - 1) * 1e9 / float64(rate)
@@ -232,7 +253,7 @@ func TestPacerDoesNotDrift(t *testing.T) {
 	p = mustPacer(t, rate, 2048)
 	now = start
 	for range pieces {
-		now = now.Add(p.Reserve(n, now))
+		now = now.Add(p.waitFor(n, now))
 	}
 	pos := int64(pieces*n - 2048)
 	first := start.Add(time.Duration((pos*1e9 + rate - 1) / rate))
@@ -244,7 +265,7 @@ func TestPacerDoesNotDrift(t *testing.T) {
 func TestPacerChunk(t *testing.T) {
 	f := func(rate, burst int64, connections, want int) {
 		t.Helper()
-		if got := mustPacer(t, rate, burst).Chunk(connections); got != want {
+		if got := mustPacer(t, rate, burst).chunk(connections); got != want {
 			t.Errorf("rate %d, burst %d, %d connections: pieces of %d, want %d", rate, burst, connections, got, want)
 		}
 	}
@@ -261,22 +282,22 @@ func TestPacerChunk(t *testing.T) {
 
 func TestPacerReshapeKeepsWhatIsOwed(t *testing.T) {
 	p := mustPacer(t, 1000, 100)
-	p.Reserve(100, 0)
-	p.Reserve(1000, 0) // due in 1 s
+	p.waitFor(100, 0)
+	p.waitFor(1000, 0) // due in 1 s
 	if err := p.Reshape(PacerConfig{Rate: 10_000, Burst: 100}, mono.Time(500e6)); err != nil {
 		t.Fatal(err)
 	}
 	// 500 bytes stand between it and the burst, and go ten times as fast.
-	if got, want := p.Reserve(50, mono.Time(500e6)), 55*time.Millisecond; got != want {
+	if got, want := p.waitFor(50, mono.Time(500e6)), 55*time.Millisecond; got != want {
 		t.Errorf("wait %v, want %v", got, want)
 	}
 	if err := p.Reshape(PacerConfig{Rate: 1000, Burst: 1}, mono.Time(600e6)); err != nil { // 100 at 605 ms, 1 has all of it due
 		t.Fatal(err)
 	}
-	if got := p.Reserve(1, mono.Time(5e9)); got != 0 {
+	if got := p.waitFor(1, mono.Time(5e9)); got != 0 {
 		t.Errorf("wait %v after a long pause", got)
 	}
-	if got, want := p.Reserve(1, mono.Time(5e9)), time.Millisecond; got != want {
+	if got, want := p.waitFor(1, mono.Time(5e9)), time.Millisecond; got != want {
 		t.Errorf("wait %v, want %v", got, want)
 	}
 }
@@ -286,16 +307,16 @@ func TestCancelAfterTheFact(t *testing.T) {
 	const ms = mono.Time(1e6)
 	left := func(p *Pacer, now mono.Time, want int) {
 		t.Helper()
-		if got := p.Reserve(want, now); got != 0 {
+		if got := p.waitFor(want, now); got != 0 {
 			t.Errorf("%d bytes wait %v", want, got)
 		}
-		if p.Reserve(1, now) == 0 {
+		if p.waitFor(1, now) == 0 {
 			t.Errorf("there were more than %d bytes", want)
 		}
 	}
 	p := mustPacer(t, 1000, 100)
 	x, _ := p.reserve(100, 0)
-	p.Reserve(50, 50*ms)
+	p.waitFor(50, 50*ms)
 	p.cancel(x, 100, 50*ms) // 50 came too late to be of use
 	left(p, 50*ms, 50)
 
@@ -303,7 +324,7 @@ func TestCancelAfterTheFact(t *testing.T) {
 	x, _ = p.reserve(100, 0)
 	y, _ := p.reserve(50, 0)
 	p.cancel(x, 100, 0)
-	p.Reserve(30, 40*ms)
+	p.waitFor(30, 40*ms)
 	p.cancel(y, 50, 40*ms) // of 50 that stood where x had been
 	left(p, 40*ms, 70)
 }
@@ -338,7 +359,7 @@ func TestByteClockMatchesRationals(t *testing.T) {
 func TestPacerAllocates(t *testing.T) {
 	p := mustPacer(t, 1<<20, 0)
 	now := mono.Time(0)
-	if n := testing.AllocsPerRun(100, func() { now = now.Add(p.Reserve(4096, now)); p.Cancel(10, now); p.Chunk(2) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { now = now.Add(p.waitFor(4096, now)); p.cancelLast(10, now); p.chunk(2) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -354,9 +375,9 @@ func TestPacerByManyAtOnce(t *testing.T) {
 		wg.Go(func() {
 			now := mono.Time(0)
 			for i := range 100 {
-				now = now.Add(p.Reserve(n, now))
+				now = now.Add(p.waitFor(n, now))
 				if i%10 == 9 {
-					p.Chunk(8)
+					p.chunk(8)
 				}
 				mu.Lock()
 				all = append(all, sent{now, n})
@@ -380,7 +401,7 @@ func BenchmarkPacerReserve(b *testing.B) {
 			p := mustPacer(b, rate, 0)
 			now := mono.Time(0)
 			for b.Loop() {
-				now = now.Add(p.Reserve(4096, now))
+				now = now.Add(p.waitFor(4096, now))
 			}
 		})
 	}
@@ -389,7 +410,7 @@ func BenchmarkPacerReserve(b *testing.B) {
 		b.RunParallel(func(pb *testing.PB) {
 			now := mono.Time(0)
 			for pb.Next() {
-				now = now.Add(p.Reserve(4096, now))
+				now = now.Add(p.waitFor(4096, now))
 			}
 		})
 	})

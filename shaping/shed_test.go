@@ -227,20 +227,6 @@ func TestShedFaults(t *testing.T) {
 	f("multiplier for level 2 is 1.5", func(c *ShedConfig) { c.Multipliers[Normal] = 1.5 })
 	f("critical", func(c *ShedConfig) { c.Multipliers[Critical] = 0.1 })
 	f("no priority level", func(c *ShedConfig) { c.Multipliers = [Bands]float64{} })
-	g := func(want string, levels ...PriorityLevel) {
-		t.Helper()
-		if _, err := MultipliersOf(levels); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: got %v, want %q", levels, err, want)
-		}
-	}
-	g("never shed", PriorityLevel{0, 0.5})
-	g("level 4: must be 1 (high)", PriorityLevel{4, 0.5})
-	g("level -1", PriorityLevel{-1, 0.5})
-	g("level 2 is listed twice", PriorityLevel{2, 0.5}, PriorityLevel{2, 0.6})
-	m, err := MultipliersOf([]PriorityLevel{{3, 1}, {1, 0.1}})
-	if err != nil || m != [Bands]float64{0, 0.1, 0, 1} {
-		t.Errorf("%v, %v", m, err)
-	}
 }
 
 // TestShedInvariants: whatever the load does, shares and odds are probabilities, critical is never shed, and who matters more is shed no more, and no band is

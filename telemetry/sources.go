@@ -115,9 +115,6 @@ type ConfigInfo struct {
 	ReloadedAt time.Time
 
 	ReloadError string // It says why the last reload failed.
-
-	// Deprecated: It is always false, because a gateway never runs a saved copy of its files.
-	IsRepaired bool
 }
 
 // ClusterStats is this gateway's view of the cluster.

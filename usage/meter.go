@@ -127,11 +127,6 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 
 func (m *Meter) shard(id ID) *shard { return &m.shards[id.hash()>>(64-shardBits)] }
 
-// Prefetch does nothing.
-//
-// Deprecated: Add needs no preparation.
-func (m *Meter) Prefetch(ID) {}
-
 // Add adds used to a row, or returns false if the row needs Begin. id must not be zero.
 func (m *Meter) Add(id ID, used *Counts) bool {
 	s := m.shard(id)

@@ -113,7 +113,7 @@ func FuzzNegotiate(f *testing.F) {
 
 func TestNegotiateAllocates(t *testing.T) {
 	preferred := []Coding{Zstd, Brotli, Gzip}
-	rules, err := NewRules(DefaultTypes, DefaultMinimum)
+	rules, err := NewRules(usualTypes, 1024)
 	if err != nil {
 		t.Fatal(err)
 	}

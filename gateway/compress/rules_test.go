@@ -5,6 +5,12 @@ import (
 	"testing"
 )
 
+var usualTypes = []string{
+	"text/html", "text/css", "text/plain", "text/javascript", "text/xml", "text/csv", "text/markdown",
+	"application/json", "application/*+json", "application/x-ndjson", "application/javascript",
+	"application/xml", "application/*+xml", "application/wasm", "application/yaml", "image/svg+xml",
+}
+
 func TestSuitable(t *testing.T) {
 	rules, err := NewRules([]string{"text/*", "application/json", "application/*+json"}, 100)
 	if err != nil {
@@ -62,7 +68,7 @@ func TestNewRulesRefuses(t *testing.T) {
 	if _, err := NewRules(nil, -1); err == nil {
 		t.Error("a negative minimum passes")
 	}
-	if _, err := NewRules(DefaultTypes, DefaultMinimum); err != nil {
+	if _, err := NewRules(usualTypes, 1024); err != nil {
 		t.Error(err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"weir/gateway/client"
-	"weir/gateway/internal/form"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
@@ -102,21 +101,6 @@ func CheckEncoding(h *http1.Head) verdict.Verdict {
 		return compressed
 	}
 	return verdict.Verdict{}
-}
-
-// CheckType refuses a request whose head tells a server to read the body as anything but plain JSON in UTF-8.
-// If it reports a form, call CheckForm too.
-//
-// Deprecated: The gateway no longer uses it, and also accepts ASCII that is labeled Latin-1.
-func CheckType(h *http1.Head) (isForm bool, v verdict.Verdict) {
-	if encoded(h) {
-		return false, compressed
-	}
-	t, isJSON := form.ParseJSONType(joined(h, "content-type"))
-	if !isJSON || t.OnlyASCII {
-		return false, otherType
-	}
-	return t.MayBeForm, v
 }
 
 // CheckForm refuses JSON that has fields when it is read as a form, such as {"a":"&model=large&"}.

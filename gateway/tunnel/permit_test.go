@@ -10,7 +10,6 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/customer"
 	"weir/internal/match/blocklist"
 	"weir/jwt"
 	"weir/limiter"
@@ -34,37 +33,23 @@ dimensions: `+dimensions), os.LookupEnv)
 	return rules
 }
 
-// TestRecheckNamedCallers covers the callers that a token, certificate, user or service has named.
-func TestRecheckNamedCallers(t *testing.T) {
+func TestReleaseReturnsWhatTheReviewFound(t *testing.T) {
 	rules := rulesWith(t, "[]")
-	active, suspended := &customer.Customer{Name: "acme"}, &customer.Customer{Name: "acme", Suspended: true}
-	f := func(before, after *customer.Customer, want Ending) {
-		t.Helper()
+	for _, want := range []Ending{NotEnded, Revoked} {
 		var (
-			registry  Registry
-			directory customer.Directory
-			permit    Permit
+			registry Registry
+			permit   Permit
 		)
-		r := request.Blank(rules, "GET", 0)
-		r.Caller = request.Caller{Name: "acme", Customer: before}
-		permit.Hold(&registry, r, nil)
-		if after != nil {
-			directory.PutCustomer(after)
-		}
-		registry.Recheck(&directory, new(blocklist.List), rules, time.Time{})
+		permit.HoldAt(&registry, "", request.Blank(rules, "GET", 0), nil)
+		registry.Review(rules, func(*request.Request, string) Ending { return want })
 		if lost := permit.Release(); lost != want || permit.Lost() != NotEnded || len(registry.heldPermits()) != 0 {
-			t.Errorf("from %+v to %+v: ended as %q, with %d permits left", before, after, lost, len(registry.heldPermits()))
+			t.Errorf("judged as %q: ended as %q, with %d permits left", want, lost, len(registry.heldPermits()))
 		}
 	}
-	f(active, active, NotEnded)
-	f(active, suspended, Revoked)
-	f(active, nil, Revoked)
-	f(nil, nil, NotEnded)
-	f(nil, suspended, Revoked)
 }
 
-// TestRecheckBlocks blocks one of two open streams. The dimension user is defined only after they began.
-func TestRecheckBlocks(t *testing.T) {
+// TestReviewFindsBlocks blocks one of two open streams. The dimension user is defined only after they began.
+func TestReviewFindsBlocks(t *testing.T) {
 	began, later := rulesWith(t, "[]"), rulesWith(t, `[{name: user, from: "header:x-user"}]`)
 	f := func(block blocklist.Block, want Ending) {
 		t.Helper()
@@ -78,12 +63,17 @@ func TestRecheckBlocks(t *testing.T) {
 			r, _ := request.Parse(began, from, "GET / HTTP/1.1\r\nHost: a\r\n"+field+"\r\n\r\n")
 			r.Route = "api"
 			r.SetCaller(request.Caller{Name: name})
-			p.Hold(&registry, r, nil)
+			p.HoldAt(&registry, "", r, nil)
 		}
 		hold(&eve, "203.0.113.9", "eve-inc", "X-User: eve")
 		hold(&other, "198.51.100.1", "", "Accept: */*")
 		blocks.Set([]*blocklist.Block{&block})
-		registry.Recheck(new(customer.Directory), &blocks, later, time.Time{})
+		registry.Review(later, func(r *request.Request, _ string) Ending {
+			if blocks.OfAddress(r) != nil || blocks.OfValues(r) != nil {
+				return Blocked
+			}
+			return NotEnded
+		})
 		if eve.Lost() != want || other.Lost() != NotEnded {
 			t.Errorf("%+v: the streams end as %q and %q", block, eve.Lost(), other.Lost())
 		}

@@ -82,16 +82,6 @@ func (r *Recorder) Sync(ctx context.Context) error {
 	}
 }
 
-// Replay hands the books every record that the journal still has, after their current or next batch.
-//
-// Deprecated: Use [Recorder.Resend], which needs no new record.
-func (r *Recorder) Replay() { r.replay.Store(true) }
-
-// CanReplay reports whether the journal still has a record.
-//
-// Deprecated: Use [Recorder.Retained].
-func (r *Recorder) CanReplay(series string, number uint64) bool { return r.journal.Has(series, number) }
-
 // BooksStats returns the state of the delivery to the books.
 func (r *Recorder) BooksStats() telemetry.SinkStats {
 	if r.books == nil {

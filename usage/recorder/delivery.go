@@ -124,11 +124,7 @@ func (r *Recorder) catchUp(ctx context.Context, d *delivery) (taken bool, _ erro
 		if err != nil || last == nil {
 			return taken, err
 		}
-		if d == r.books && r.replay.Swap(false) {
-			d.reader.Rewind()
-		} else {
-			d.reader.Ack(*last)
-		}
+		d.reader.Ack(*last)
 		d.status.Taken()
 		taken = true
 	}

@@ -48,7 +48,6 @@ type Recorder struct {
 	journal *journal.Journal
 	books   *delivery // nil: none are kept
 	opening atomic.Pointer[opening]
-	replay  atomic.Bool
 
 	life, running context.Context // running ends when Close begins, and life when it returns
 	end, stop     context.CancelFunc

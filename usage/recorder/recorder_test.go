@@ -155,7 +155,7 @@ func TestCopiedDirectory(t *testing.T) {
 	})
 }
 
-func TestSyncAndReplay(t *testing.T) {
+func TestSyncAndResend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var books fakeSink
 		r := start("", &books, new(fakeSink))
@@ -165,7 +165,7 @@ func TestSyncAndReplay(t *testing.T) {
 			r.Sync(t.Context())
 			books.expect(t, want)
 			books.got = nil // the database fails over to a replica that lags
-			r.Replay()
+			r.Resend(r.journal.Series(), 1)
 		}
 	})
 }

@@ -20,7 +20,6 @@ type comparison struct {
 	routeChanges
 	was     *Config
 	current map[string]int // It has the indexes of the current routes by name.
-	retired []Retirement
 
 	before         func() *dryRun
 	everyRoute     func() *candidates
@@ -39,9 +38,8 @@ type exposedPath struct {
 }
 
 // Compare returns what the edit from was to now has exposed. isComplete is false if there were too many routes to check them all.
-// retired has further protections from before was, and may be nil.
-func Compare(was, now *Config, retired []Retirement) (_ []Exposure, isComplete bool) {
-	s := newComparison(was, now, retired)
+func Compare(was, now *Config) (_ []Exposure, isComplete bool) {
+	s := newComparison(was, now)
 	s.findLostGuards()
 	changesRoutes := slices.Contains(s.isAffected, true) || slices.Contains(s.isKept, false)
 	if !changesRoutes || was.Table() == nil || now.Table() == nil {
@@ -64,13 +62,12 @@ func Compare(was, now *Config, retired []Retirement) (_ []Exposure, isComplete b
 	return s.found, true
 }
 
-func newComparison(was, now *Config, retired []Retirement) *comparison {
+func newComparison(was, now *Config) *comparison {
 	s := &comparison{
 		search:       newSearch(now, was),
 		routeChanges: routeChangesOf(was.Set, now.Set),
 		was:          was,
 		current:      now.ByName(),
-		retired:      retired,
 		lastOfKind:   map[protectionKind]*routeset.Route{},
 		reported:     map[exposedPath]bool{},
 	}
@@ -130,16 +127,13 @@ func (s *comparison) check(p *protection) {
 // candidatesFor returns the routes that overlap p's guard, or that may send p's path to the application.
 func (s *comparison) candidatesFor(p *protection) (found []int) {
 	index := s.affected
-	hasChanged := !p.isRetired && !s.isKept[p.at] || p.hasNewServers()
+	hasChanged := !s.isKept[p.at] || p.hasNewServers()
 	if hasChanged {
 		index = s.everyRoute
 	}
-	servers := p.servers
-	if !p.isRetired {
-		found = index().byMatch.FindMatch(&p.guard.Match)
-		s.trials += len(found)
-		servers = slices.Concat(servers, without(p.movedTo, servers))
-	}
+	found = index().byMatch.FindMatch(&p.guard.Match)
+	s.trials += len(found)
+	servers := slices.Concat(p.servers, without(p.movedTo, p.servers))
 	if index().byServer.HasAny(servers) && s.takeKind(p, hasChanged) {
 		others := index().byServer.Find(servers, p.path)
 		s.trials += len(others)
@@ -163,7 +157,7 @@ type protectionKind struct {
 	path, methods, listeners, limits string
 	servers, movedTo                 string
 	refuses, isConditional           bool
-	isRetired, isLost, hasChanged    bool
+	isLost, hasChanged               bool
 	rewrittenHost                    string // A route that rewrites the Host header to this one exposes only its site.
 }
 
@@ -175,7 +169,7 @@ func (s *comparison) takeKind(p *protection, hasChanged bool) bool {
 		path: p.path, methods: text(m.Methods), listeners: text(m.Listeners), limits: text(p.limits),
 		servers: text(p.servers), movedTo: text(p.movedTo),
 		refuses: p.guard.OnlyRefuses(), isConditional: m.IsConditional(),
-		isRetired: p.isRetired, isLost: p.isLost, hasChanged: hasChanged,
+		isLost: p.isLost, hasChanged: hasChanged,
 	}
 	for _, host := range m.Hosts {
 		if routeset.IsWildcardHost(host) || s.rewrittenHosts()[strings.ToLower(host)] {

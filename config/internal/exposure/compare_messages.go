@@ -25,9 +25,6 @@ func (s *comparison) report(p *protection, j int, q probe, isGuardsRequest bool)
 }
 
 func (s *comparison) describe(p *protection, j int, isGuardsRequest bool) string {
-	if p.isRetired {
-		return s.describeRetired(p, j)
-	}
 	open := &s.now.Routes[j]
 	lacked := "access controls"
 	if s.lacksOnlyALimit(open, p) {

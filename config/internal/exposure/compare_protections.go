@@ -2,29 +2,19 @@ package exposure
 
 import "slices"
 
-// protections returns what the previous routes protected, and the paths that they had left elsewhere.
+// protections returns what the previous routes protected.
 func (s *comparison) protections() (all []protection) {
 	successors, byApplication := s.successors(), serversByApplication(s.was.Set)
-	retired := s.retiredPaths()
-	leftByRoute, leftByPath := map[string][]string{}, map[string][]string{}
-	for _, p := range retired {
-		leftByRoute[p.guard.Name] = append(leftByRoute[p.guard.Name], p.servers...)
-		leftByPath[p.path] = append(leftByPath[p.path], p.servers...)
-	}
 	for i := range s.was.Routes {
 		p, ok := s.protectionOfRoute(i, successors[i], byApplication)
 		if !ok {
 			continue
 		}
-		p.retiredFrom = leftByRoute[p.guard.Name]
-		if p.guard.Match.HasPath() {
-			p.retiredFrom = slices.Concat(p.retiredFrom, leftByPath[p.guard.Match.Path])
-		}
 		for _, p.path = range s.paths.endpointPatterns(p.guard) {
 			all = append(all, p)
 		}
 	}
-	return append(all, retired...)
+	return all
 }
 
 // protectionOfRoute returns the protection of the previous route i, without its path. It omits a route that has only lost its
@@ -89,7 +79,7 @@ func (s *comparison) setSuccessor(p *protection, candidates []int) {
 	}
 }
 
-// hasNewServers reports whether the application of a path that isn't retired runs on servers that it didn't before.
+// hasNewServers reports whether the application runs on servers that it didn't before.
 func (p *protection) hasNewServers() bool {
-	return !p.isRetired && len(without(p.movedTo, p.servers)) > 0
+	return len(without(p.movedTo, p.servers)) > 0
 }

@@ -36,7 +36,7 @@ func (s *comparison) isException(j int, q probe, p *protection) bool {
 
 // isGuardsRequest reports whether the guard took q, perhaps in another spelling, and q newly reaches the application.
 func (s *comparison) isGuardsRequest(q probe, now delivery, p *protection) bool {
-	if p.isRetired || !s.before().takes(p.at, q) {
+	if !s.before().takes(p.at, q) {
 		return false
 	}
 	endsOutage := p.guard.ReportsAnOutage() && slices.ContainsFunc(now.applied, (*routeset.Route).IsProtected)
@@ -56,7 +56,7 @@ func (s *comparison) takesOver(now delivery, q probe, p *protection) bool {
 	case routeset.Intersect(servers, p.servers): // A guard that is still there may have moved to another prefix, along with its site.
 		return p.successor < 0 || now.path == s.paths.rewritten(p.guard, q.plain)
 	}
-	return p.isLost && routeset.Intersect(servers, p.retiredFrom) || routeset.Intersect(s.sourceServers(now.route), p.servers)
+	return routeset.Intersect(s.sourceServers(now.route), p.servers)
 }
 
 // sourceServers returns the servers that got the requests of the current route j. A new route for a path may split a service off them.
@@ -88,16 +88,13 @@ func (s *comparison) isOtherRequest(q probe, now delivery, p *protection) bool {
 	if was, wasOpen := s.wasOpen(q, now, p); wasOpen && s.hasDestination(was, now, p) {
 		return false
 	}
-	if p.isRetired {
-		return !s.wasReported(now.route, p)
-	}
 	return !s.wasPublic(q, now, p)
 }
 
 // leadsToApplication reports whether the current route j uses servers of p's application, or has moved away from them.
 func (s *comparison) leadsToApplication(j int, p *protection) bool {
 	followsMove := routeset.Intersect(s.now.Servers()[j], p.movedTo) || routeset.Intersect(s.formerServers(j), p.servers)
-	return routeset.Intersect(placesOf(s.now.Set, j), p.servers) || !p.isRetired && followsMove
+	return routeset.Intersect(placesOf(s.now.Set, j), p.servers) || followsMove
 }
 
 // wasOpen reports whether the previous configuration forwarded q without what it now lacks, or with the access controls of the

@@ -22,7 +22,7 @@ var (
 
 func TestCompareAndAuditFindTheSameRequest(t *testing.T) {
 	now := configOf(admin, v1, site)
-	compared, isComplete := Compare(configOf(admin, site), now, nil)
+	compared, isComplete := Compare(configOf(admin, site), now)
 	for _, found := range [][]Exposure{compared, NewGuardAudit(now).Exposures()} {
 		if !isComplete || len(found) != 1 {
 			t.Fatalf("got %+v", found)
@@ -35,7 +35,7 @@ func TestCompareAndAuditFindTheSameRequest(t *testing.T) {
 
 func TestOnlyCompareSeesARemovedGuard(t *testing.T) {
 	now := configOf(site)
-	if found, _ := Compare(configOf(admin, site), now, nil); len(found) != 1 || !found[0].IsLost || found[0].OnlyALimit {
+	if found, _ := Compare(configOf(admin, site), now); len(found) != 1 || !found[0].IsLost || found[0].OnlyALimit {
 		t.Errorf("got %+v", found)
 	}
 	if found := NewGuardAudit(now).Exposures(); found != nil {
@@ -47,7 +47,7 @@ func TestRequestThatTheGatewayRefusesIsNoExposure(t *testing.T) {
 	judged := v1
 	judged.Rewrite.Judge = routeset.JudgeNewPath
 	now := configOf(admin, judged, site)
-	if found, _ := Compare(configOf(admin, site), now, nil); found != nil || NewGuardAudit(now).Exposures() != nil {
+	if found, _ := Compare(configOf(admin, site), now); found != nil || NewGuardAudit(now).Exposures() != nil {
 		t.Errorf("got %+v and %+v", found, NewGuardAudit(now).Exposures())
 	}
 }

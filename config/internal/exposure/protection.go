@@ -10,7 +10,7 @@ import (
 
 // protection is a path of an application that a route keeps some clients from, or limits.
 type protection struct {
-	guard   *routeset.Route // For a retired path, it has no rewrite.
+	guard   *routeset.Route
 	at      int             // This is guard's index in its configuration.
 	path    string          // This is a pattern for the paths that endpoints get.
 	servers []string        // The application runs on these in guard's configuration.
@@ -18,12 +18,10 @@ type protection struct {
 	limits  []string        // These policies, prices and plans single out its requests.
 
 	// These say what an edit has done to guard.
-	successor   int             // This current route protects guard's requests, or it is -1.
-	edited      *routeset.Route // This is the successor if it has guard's name. Its access controls count as well as guard's.
-	isLost      bool            // The edit has removed guard, or has changed its match.
-	movedTo     []string        // The application runs on these servers now.
-	retiredFrom []string        // It ran on these servers before guard left them.
-	isRetired   bool            // An earlier edit has left the path unprotected on servers.
+	successor int             // This current route protects guard's requests, or it is -1.
+	edited    *routeset.Route // This is the successor if it has guard's name. Its access controls count as well as guard's.
+	isLost    bool            // The edit has removed guard, or has changed its match.
+	movedTo   []string        // The application runs on these servers now.
 }
 
 // spellingsOf returns path, and its variants if p's guard protects them.

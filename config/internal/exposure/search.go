@@ -158,9 +158,7 @@ func (s *search) listenersThatSkip(p *protection, open *routeset.Route) (found [
 }
 
 func (s *search) pathsFor(p *protection, open *routeset.Route) (all []string) {
-	if !p.isRetired {
-		all = slices.Clone(s.paths.Common(p.guard.Match.Path, open.Match.Path))
-	}
+	all = slices.Clone(s.paths.Common(p.guard.Match.Path, open.Match.Path))
 	var others []string
 	for _, target := range s.paths.Common(p.path, open.EndpointPattern()) {
 		if open.HasOpaqueRegex() {

@@ -109,7 +109,7 @@ func TestFailureLimit(t *testing.T) {
 func TestOnlyARealRequestUsesAKey(t *testing.T) {
 	f := fixtureWith(t, "require: [key]")
 	used := func() bool { return !f.customers.LastUse(customer.HashOf("used").ID()).IsZero() }
-	if v := f.route.Explain(f.get("X-Api-Key: used")); v.Refuses() || used() {
+	if v := f.route.ProveAt(f.get("X-Api-Key: used"), Entrance{Explains: true}); v.Refuses() || used() {
 		t.Errorf("after Explain: %+v, and used is %v", v, used())
 	}
 	if v := f.route.Prove(f.get("X-Api-Key: used")); v.Refuses() || !used() {
@@ -130,7 +130,7 @@ func TestAssume(t *testing.T) {
 		{"acme", "other", "401 the API key is not recognized"},
 	} {
 		r := f.get()
-		if got := outcome(r, f.set.Assume(r, c.name, c.key, false)); got != c.want {
+		if got := outcome(r, f.route.ProveAt(r, Entrance{APIKey: c.key, Customer: c.name, Looks: true})); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package config
+package filewatch_test
 
 import (
 	"context"
@@ -7,27 +7,23 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"weir/internal/files/filewatch"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// watched runs Watch on path and returns a channel that gets every call. The test ends the watch and waits for it.
+// watched runs a watcher on path and returns a channel that gets every call. The test ends the watch and waits for it.
 func watched(t *testing.T, path string) <-chan struct{} {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	known, _ := os.Stat(path)
 	told, done := make(chan struct{}, 1000), make(chan struct{})
 	go func() {
 		defer close(done)
-		Watch(ctx, path, known, func() { told <- struct{}{} })
+		filewatch.New(path).Run(ctx, func() { told <- struct{}{} })
 	}()
 	t.Cleanup(func() {
 		cancel()
 		<-done
 	})
+	<-told // A watcher always reports its start.
 	return told
 }
 
@@ -138,28 +134,4 @@ func TestWatchWithoutNotices(t *testing.T) {
 		}
 		write(t, path, 10+i)
 	})
-}
-
-// TestWatchMissesNothingBeforeItStarts changes the file between what is known of it and the start of the watch.
-func TestWatchMissesNothingBeforeItStarts(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "config.yaml")
-	if err := os.WriteFile(path, []byte("a"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	known, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte("bb"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	told := make(chan struct{}, 1)
-	Watch(ctx, path, known, func() { told <- struct{}{}; cancel() })
-	select {
-	case <-told:
-	default:
-		t.Error("a change before the watch began was missed")
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 	"weir/usage"
 	"weir/usage/journal"
 )
@@ -26,19 +28,20 @@ type inbox struct {
 
 func (in *inbox) Close() {}
 
-func (in *inbox) Send(_ context.Context, batch []event.Event, _ func(event.Event, error)) error {
+func (in *inbox) Deliver(_ context.Context, batch []event.Event) []sink.Outcome {
 	in.Lock()
 	defer in.Unlock()
-	for _, e := range batch {
-		if in.err == nil {
-			in.subjects += e.Subject
-		}
+	if in.err != nil {
+		return slices.Repeat([]sink.Outcome{{Kind: sink.Unreachable, Err: in.err}}, len(batch))
 	}
-	return in.err
+	for _, e := range batch {
+		in.subjects += e.Subject
+	}
+	return slices.Repeat([]sink.Outcome{{Kind: sink.Taken}}, len(batch))
 }
 
 func (in *inbox) as(name string, types ...string) Target {
-	return Target{Name: name, Sink: in, Types: types, Batch: 2, Settings: fmt.Sprintf("%p", in)}
+	return Target{Name: name, Sender: in, Types: types, Batch: 2, Settings: fmt.Sprintf("%p", in)}
 }
 
 func (in *inbox) expect(t *testing.T, want string) {

@@ -113,7 +113,7 @@ func (w *worker) applyTarget() {
 		w.sender.Close()
 	}
 	w.active = t
-	w.sender = t.sender()
+	w.sender = t.Sender
 	w.batch = max(t.Batch, 1)
 	for _, it := range w.items {
 		it.done = !t.Types.Match(it.Type)

@@ -48,8 +48,7 @@ type Sink struct {
 	client  *kgo.Client     // nil while it is in doubt what the topic has
 	settled map[string]bool // ids that are on the topic, and not yet reported as taken
 	checked time.Time       // settled covers the events from this time on
-	resumer sink.Resumer
-	retries *retryLog // of the current client
+	retries *retryLog       // of the current client
 }
 
 // New returns a sink. It connects when it first has events.
@@ -84,12 +83,6 @@ func (o Options) codec() kgo.CompressionCodec {
 		return kgo.ZstdCompression()
 	}
 	return kgo.SnappyCompression()
-}
-
-// Send returns nil once all in-sync replicas have the batch. It drops only events that the topic rejects as too large
-// or invalid. An events.Stream uses Deliver instead, and drops none.
-func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Event, error)) error {
-	return s.resumer.Send(ctx, s, batch, unacceptable, drop)
 }
 
 // Deliver returns what became of each event. One is taken once all in-sync replicas have it.

@@ -34,7 +34,14 @@ func send(t *testing.T, broker *servers.Kafka, o Options, batches ...[]event.Eve
 	s := New(o)
 	defer s.Close()
 	for _, batch := range batches {
-		err = s.Send(t.Context(), batch, func(e event.Event, _ error) { dropped = append(dropped, e.ID) })
+		err = nil
+		for i, outcome := range s.Deliver(t.Context(), batch) {
+			if outcome.Kind == sink.Refused {
+				dropped = append(dropped, batch[i].ID)
+			} else if outcome.Err != nil {
+				err = outcome.Err
+			}
+		}
 	}
 	return dropped, err
 }

@@ -16,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/base/backoff"
 	"weir/internal/observe/event"
 	"weir/internal/observe/sink"
 	"weir/internal/remote/outbound"
@@ -42,7 +41,6 @@ type Options struct {
 type Sink struct {
 	options Options
 	poster  *outbound.Poster
-	resumer sink.Resumer
 
 	mu        sync.Mutex
 	notBefore time.Time // from Retry-After
@@ -113,19 +111,6 @@ func classify(status int, err error) sink.Kind {
 		return sink.Failed
 	}
 	return sink.Refused
-}
-
-// Send posts the events that the previous Send has not settled. It first waits out a Retry-After.
-// It drops an event if Rejects is true for its status. An events.Stream uses Deliver instead, and drops none.
-func (s *Sink) Send(ctx context.Context, batch []event.Event, drop func(event.Event, error)) error {
-	if !backoff.Sleep(ctx, s.Wait()) {
-		return ctx.Err()
-	}
-	final := func(err error) bool {
-		refusal, _ := errors.AsType[outbound.StatusError](err)
-		return Rejects(refusal.Status)
-	}
-	return s.resumer.Send(ctx, s, batch, final, drop)
 }
 
 // Rejects reports whether a status blames the body, so that another attempt would fail too.

@@ -2,6 +2,8 @@ package webhook
 
 import (
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +15,7 @@ import (
 
 	"weir/internal/observe/event"
 	"weir/internal/observe/sink"
+	"weir/internal/remote/outbound"
 )
 
 // The test vector of the Standard Webhooks libraries.
@@ -68,7 +71,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestSend(t *testing.T) {
+func TestRedelivery(t *testing.T) {
 	for name, c := range map[string]struct {
 		script
 		want, dropped string
@@ -85,14 +88,22 @@ func TestSend(t *testing.T) {
 			s := scripted(Options{}, &c.script)
 			start := time.Now()
 			dropped := ""
-			for {
-				err := s.Send(t.Context(), []event.Event{{ID: "a"}, {ID: "b"}}, func(e event.Event, _ error) { dropped += e.ID })
-				if err == nil {
-					break
+			pending := []event.Event{{ID: "a"}, {ID: "b"}}
+			for len(pending) > 0 {
+				time.Sleep(s.Wait())
+				var rest []event.Event
+				for i, outcome := range s.Deliver(t.Context(), pending) {
+					if strings.Contains(fmt.Sprint(outcome.Err), "sesame") {
+						t.Errorf("%s: the error shows the URL: %v", name, outcome.Err)
+					}
+					refusal, _ := errors.AsType[outbound.StatusError](outcome.Err)
+					if outcome.Kind == sink.Refused && Rejects(refusal.Status) {
+						dropped += pending[i].ID
+					} else if outcome.Kind != sink.Taken {
+						rest = append(rest, pending[i])
+					}
 				}
-				if strings.Contains(err.Error(), "sesame") {
-					t.Errorf("%s: the error shows the URL: %v", name, err)
-				}
+				pending = rest
 			}
 			if c.asked != c.want || dropped != c.dropped || time.Since(start) != c.takes {
 				t.Errorf("%s: posted %s and dropped %q in %v", name, c.asked, dropped, time.Since(start))

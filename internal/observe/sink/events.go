@@ -1,7 +1,6 @@
 package sink
 
 import (
-	"cmp"
 	"context"
 
 	"weir/internal/observe/event"
@@ -37,44 +36,3 @@ const (
 	// Unreachable means that the failure cannot depend on the event, as when there is no connection.
 	Unreachable
 )
-
-// Resumer implements the Send method of events.Sink for an EventSender. The zero value is ready for use.
-type Resumer struct {
-	settled map[string]bool // by id, while a batch is incomplete
-}
-
-// Send delivers the events that an earlier, failed Send has not settled. It drops those whose error is final.
-func (r *Resumer) Send(
-	ctx context.Context, to EventSender, batch []event.Event, final func(error) bool, drop func(event.Event, error),
-) error {
-	if r.settled == nil {
-		r.settled = map[string]bool{}
-	}
-	for {
-		var rest []event.Event
-		for _, e := range batch {
-			if !r.settled[e.ID] {
-				rest = append(rest, e)
-			}
-		}
-		if len(rest) == 0 {
-			r.settled = nil
-			return nil
-		}
-		var failure error
-		for i, outcome := range to.Deliver(ctx, rest) {
-			switch {
-			case outcome.Kind == Taken:
-				r.settled[rest[i].ID] = true
-			case outcome.Kind == Refused && final(outcome.Err):
-				r.settled[rest[i].ID] = true
-				drop(rest[i], outcome.Err)
-			default:
-				failure = cmp.Or(failure, outcome.Err)
-			}
-		}
-		if failure != nil {
-			return failure
-		}
-	}
-}

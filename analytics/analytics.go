@@ -100,9 +100,6 @@ func New(o Options) *Engine {
 // Enabled reports whether analytics is on.
 func (e *Engine) Enabled() bool { return e.o.Settings().Enabled }
 
-// Interval returns the length of an interval.
-func (e *Engine) Interval() time.Duration { return e.o.Interval }
-
 func (e *Engine) version() version {
 	e.mu.RLock()
 	defer e.mu.RUnlock()

@@ -177,9 +177,6 @@ type Set struct {
 	n   uint8
 }
 
-// Reset empties the set.
-func (s *Set) Reset() { *s = Set{} }
-
 // Add adds e, unless it is nil.
 func (s *Set) Add(e *Endpoint) {
 	if e == nil || s.Has(e) {

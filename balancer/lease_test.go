@@ -170,10 +170,6 @@ func TestSetForgetsTheOldest(t *testing.T) {
 			t.Fatalf("after %d, %d is still there", i, i-16)
 		}
 	}
-	s.Reset()
-	if s.Has(member(t, p, 19)) {
-		t.Error("not empty after Reset")
-	}
 }
 
 // TestTakeLost: what pick found may be gone when it is taken; then nothing may stay counted.

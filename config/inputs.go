@@ -74,9 +74,6 @@ func (in *Inputs) onDisk(path string) string {
 // Inputs returns what c was read from, besides its main file.
 func (c *Config) Inputs() *Inputs { return c.source.inputs }
 
-// HasIncludes reports whether the main file has include patterns, even if they match nothing.
-func (in *Inputs) HasIncludes() bool { return len(in.searches) > 0 }
-
 // Paths returns the sorted files and directories to watch. It includes files that have appeared since the load.
 func (in *Inputs) Paths() []string {
 	paths := slices.Collect(maps.Keys(in.files))

@@ -5,6 +5,7 @@ import (
 
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
+	"weir/internal/match/routing"
 )
 
 // This file offers the gateway what package routeset works out.
@@ -33,15 +34,6 @@ func (c *Config) ServersByRoute() [][]string { return c.routeSet().Servers() }
 // EndpointPaths compares the routes of a configuration by the paths that their endpoints get. It belongs to one goroutine.
 type EndpointPaths struct{ paths *routeset.EndpointPaths }
 
-// Neighbor is a route that has a say in some paths of a rewriting route's endpoints.
-type Neighbor struct {
-	Route int
-	Path  string // This is the pattern of those paths.
-	Lacks string // It names what the rewriting route lacks of this one's guards and limits, and may be empty.
-
-	AnyHost bool // The endpoints may serve those paths for any host, so the route's hosts don't limit its guards.
-}
-
 // EndpointPaths returns the comparison for c.
 func (c *Config) EndpointPaths() *EndpointPaths {
 	everyPolicy := func(*Policy) bool { return true }
@@ -49,16 +41,11 @@ func (c *Config) EndpointPaths() *EndpointPaths {
 }
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
-func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
-	for _, n := range e.paths.Neighbors(i) {
-		all = append(all, Neighbor(n))
-	}
-	return all
-}
+func (e *EndpointPaths) Neighbors(i int) []routing.Neighbor { return e.paths.Neighbors(i) }
 
 // RoutesRewritingOnto names the routes through which a path of another route may be reached past a block of that path.
 func (c *Config) RoutesRewritingOnto(path string) (names []string) {
-	hasPath := func(n Neighbor) bool {
+	hasPath := func(n routing.Neighbor) bool {
 		return !c.Routes[n.Route].Rewrite.ChangesPath() && routeset.MayInclude(n.Path, path)
 	}
 	paths := c.EndpointPaths()

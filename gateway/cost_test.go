@@ -97,7 +97,7 @@ func TestCostOfOwnFailure(t *testing.T) {
 		pool := poolYAML(settings, obeying(t, "a"))
 		g := newGateway(t, pool+"routes: [{name: all, pool: api"+route+"}]\n"+settlesBy("response.status"))
 		newTrip("GET", "/", "X-A: "+order).run(g)
-		if got := 1_000_000 - must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; got != want {
+		if got := 1_000_000 - must(g.Snapshot().Policies.UsageAmong(nil, "192.0.2.1")).Policies[0].Remaining; got != want {
 			t.Errorf("%s%s: cost %d, want %d", order, route, got, want)
 		}
 	}
@@ -116,7 +116,7 @@ func TestCostOfEndedStream(t *testing.T) {
 	})
 	g := newGateway(t, poolYAML("", address)+"routes: [{name: all, pool: api, stream: {max_lifetime: 1s}}]\n"+settlesBy("response.json.n"))
 	newTrip("GET", "/").run(g)
-	if left := must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; left != 1_000_000-1 {
+	if left := must(g.Snapshot().Policies.UsageAmong(nil, "192.0.2.1")).Policies[0].Remaining; left != 1_000_000-1 {
 		t.Errorf("%d left", left)
 	}
 }

@@ -40,7 +40,7 @@ func TestCostOfStaleJSON(t *testing.T) {
 		"policies: [{name: p, dimensions: [ip], algorithm: fixed_window, limit: 1000, window: 8760h, settle: response.json.a}]\n")
 	newTrip("GET", "/").run(g)
 	c := newTrip("GET", "/").run(g)
-	if left := must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; c.status != 200 || asked.Load() != 2 || left != 800 {
+	if left := must(g.Snapshot().Policies.UsageAmong(nil, "192.0.2.1")).Policies[0].Remaining; c.status != 200 || asked.Load() != 2 || left != 800 {
 		t.Errorf("status %d after %d attempts, %d left", c.status, asked.Load(), left)
 	}
 }

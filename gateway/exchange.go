@@ -92,7 +92,8 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		x.visit.Memory = &x.claim
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
-	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
+	x.snapshot = g.snapshot.Load()
+	x.relay.Tunnels = &g.tunnels
 	g.pages.NoteRequest()
 	c.Conn.NoteRequest()
 	r := &x.request

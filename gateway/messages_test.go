@@ -18,7 +18,7 @@ const byMessages = `policies: [{name: by-message, dimensions: [ip], algorithm: f
 
 // spent is what byMessages has charged.
 func (g *Gateway) spent() int64 {
-	u, err := g.Snapshot().Policies.Usage("127.0.0.1")
+	u, err := g.Snapshot().Policies.UsageAmong(nil, "127.0.0.1")
 	if err != nil { // no bucket yet
 		return 0
 	}

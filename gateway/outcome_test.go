@@ -53,7 +53,7 @@ func TestNoReasonRefusesEverybodyUnnoticed(t *testing.T) {
 				judge.Step(outcome.Context{Tolerated: 0.05, ChangedAt: edited, IsDown: func(string) bool { return false }})
 			}
 			wantsNotice := reason == verdict.Blocked || (calmSteps == 0 && cause.Kind == outcome.Refusal)
-			if found := judge.Findings(); len(found) != 1 || found[0].IsNotice != wantsNotice {
+			if found := judge.Diagnoses(); len(found) != 1 || found[0].IsNotice != wantsNotice {
 				t.Errorf("%s after %d calm steps: got %+v, want one finding with IsNotice %v", reason, calmSteps, found, wantsNotice)
 			}
 		}
@@ -84,7 +84,7 @@ policies: [{name: none, routes: [limited], limit: 1, window: 1h}]
 		{"/closed", outcome.Refused}, {"/no/route", outcome.Refused}, {"/error", outcome.Failed},
 	} {
 		get(t, g, c.path)
-		var got, want [8]uint64
+		var got, want [outcome.Abandoned + 1]uint64
 		eventually(t, func() bool {
 			got = traffic().ByOutcome
 			return got != want

@@ -90,11 +90,7 @@ func (s *Snapshot) compileNewPathGuards() (err error) {
 		if r.Conf.Rewrite.Judge != "new_path" || !r.Conf.Rewrite.ChangesPath() {
 			continue
 		}
-		var neighbors []routing.Neighbor
-		for _, n := range paths().Neighbors(i) {
-			neighbors = append(neighbors, routing.Neighbor(n))
-		}
-		if r.newPathGuard, err = s.router.NewPathGuard(i, neighbors); err != nil {
+		if r.newPathGuard, err = s.router.NewPathGuard(i, paths().Neighbors(i)); err != nil {
 			return fmt.Errorf("route %s: %w", r.Conf.Name, err)
 		}
 	}

@@ -18,10 +18,7 @@ import (
 
 const fadeGroupsEvery = 30 * time.Second
 
-// Unserved returns the listeners and routes whose clients aren't being served.
-func (g *Gateway) Unserved() []outcome.Finding { return g.judge.Findings() }
-
-// Diagnoses is Unserved with the cause of each finding.
+// Diagnoses returns the listeners and routes whose clients aren't being served, each with the cause.
 func (g *Gateway) Diagnoses() []outcome.Diagnosis { return g.judge.Diagnoses() }
 
 // PathGroups returns the path groups that have had requests in the last 30 seconds.

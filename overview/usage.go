@@ -27,7 +27,7 @@ func (b *Board) CustomerLimits(c *customer.Customer) []policy.CustomerLimit {
 	return b.from.Policies().CustomerLimits(b.callPeers, c)
 }
 
-// Reset clears what a key has spent at all gateways, as [policy.Set.ResetAmong] does. It asks the peers twice.
+// Reset clears what a key has spent at all gateways, as [policy.Reset.Apply] does. It asks the peers twice.
 func (b *Board) Reset(key string) (policy.KeyReset, error) {
 	return b.ApplyReset(policy.Reset{Key: key})
 }

@@ -62,7 +62,8 @@ func (s *refusingServer) offer(gates []*Gate, epoch time.Time, perSecond float64
 				counts.served[band].Add(1)
 				seat.Leave(Success, now().Sub(begun), now())
 			default:
-				seat.LeaveRefused(Ignore, now().Sub(begun), now())
+				rtt := now().Sub(begun)
+				seat.LeaveWith(Observation{Sample: Ignore, RTT: rtt, Now: now(), Refused: true}, rtt)
 			}
 		})
 	}

@@ -27,7 +27,7 @@ type Observation struct {
 	InFlight int           // seats in use at release, including this one
 	Sample   Sample
 	Now      mono.Time
-	Refused  bool   // see Seat.LeaveRefused; estimators go by Sample alone
+	Refused  bool   // whether the upstream refused, as when it is full; it caps an adaptive limit, but estimators ignore it
 	Flow     uint64 // of the request, if the gate shares time and knows it; otherwise 0
 
 	Held time.Duration // from getting the permit to its release, if that is longer than RTT

@@ -351,17 +351,6 @@ func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
 	s.LeaveWith(Observation{Sample: k, RTT: rtt, Now: now}, rtt)
 }
 
-// LeaveAfter is Leave for a request that has held the permit for longer than rtt, as an upload or a stream does.
-func (s *Seat) LeaveAfter(held time.Duration, k Sample, rtt time.Duration, now mono.Time) {
-	s.LeaveWith(Observation{Sample: k, RTT: rtt, Now: now, Held: held}, rtt)
-}
-
-// LeaveRefused is Leave for a request that the upstream refused, as it would when it is full. Such refusals cap an adaptive
-// limit at the upstream's size, even below the estimator's minimum.
-func (s *Seat) LeaveRefused(k Sample, rtt time.Duration, now mono.Time) {
-	s.LeaveWith(Observation{Sample: k, RTT: rtt, Now: now, Refused: true}, rtt)
-}
-
 // LeaveWith is Leave with a whole observation, in which the gate sets InFlight, Crowd and Flow. head is the time to the response
 // head, for Gate.ResponseTime.
 func (s *Seat) LeaveWith(o Observation, head time.Duration) {

@@ -195,9 +195,6 @@ func (l *Load) EndpointsLead(threshold float64, before bool) bool {
 // MaxLevel caps Load.Level.
 const MaxLevel = 2
 
-// Pressure returns the load capped at 1.
-func (l *Load) Pressure() float64 { return min(1, l.Level) }
-
 const (
 	cpuSmoothing = time.Second     // time constant of the moving averages of CPU and network
 	staleAfter   = 5 * time.Second // how long the last good reading counts. When descriptors run out, under overload of all times, /proc cannot be opened

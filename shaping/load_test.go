@@ -139,7 +139,7 @@ func TestLoadIsAlwaysSane(t *testing.T) {
 				}
 			}
 			l := m.Tick(now, &r)
-			if !(l.Own >= 0 && l.Own <= l.Level && l.Level <= MaxLevel && l.Pressure() <= 1) {
+			if !(l.Own >= 0 && l.Own <= l.Level && l.Level <= MaxLevel) {
 				t.Fatalf("%+v", l)
 			}
 			for _, p := range l.Parts {

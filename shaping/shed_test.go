@@ -307,7 +307,7 @@ func TestLoadAllocations(t *testing.T) {
 		l := m.Tick(now, r)
 		s.Tick(now, &l)
 		s.Shed(Low, 1)
-		d.Tick(now, l.Pressure())
+		d.Tick(now, min(1, l.Level))
 		_ = d.Active()
 	}); n != 0 {
 		t.Errorf("%v allocations", n)

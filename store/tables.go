@@ -10,12 +10,8 @@ import (
 // Tables is a file of named tables with sorted keys. It is safe for concurrent use; transactions take turns. The name "meta" is taken.
 type Tables struct{ database }
 
-// OpenTables opens or creates the file, with the locking and checks of [Open]. Errors call it name, and lost says what moving it away costs.
-func OpenTables(path, name, lost string) (*Tables, error) {
-	return OpenTablesUpTo(version, path, name, lost)
-}
-
-// OpenTablesUpTo is OpenTables for a file that may have any version from 1 to newest. A new file has version 1.
+// OpenTablesUpTo opens or creates the file, with the locking and checks of [Open]. It may have any version from 1 to newest, and
+// a new file has version 1. Errors call it name, and lost says what moving it away costs.
 func OpenTablesUpTo(newest int64, path, name, lost string) (*Tables, error) {
 	t := &Tables{database{path: path, name: name, lost: lost, newest: newest}}
 	if err := t.open(); err != nil {

@@ -48,8 +48,8 @@ type Traffic struct {
 	ByOutcome              [outcomeKinds]uint64 // as counted by Route.CountOutcome
 }
 
-// outcomeKinds leaves room for more outcomes, because the length of a public array can't change.
-const outcomeKinds = 8
+// outcomeKinds is the number of outcomes.
+const outcomeKinds = outcome.Abandoned + 1
 
 // CountOutcome counts what has become of a request.
 func (r *Route) CountOutcome(o outcome.Outcome) { r.outcomes[o].Add(1) }

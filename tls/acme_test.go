@@ -31,7 +31,7 @@ func TestACMEWithPebble(t *testing.T) {
 	authority := startPebble(t, api, httpListener.Addr().(*net.TCPAddr).Port, tlsListener.Addr().(*net.TCPAddr).Port)
 	log, cache := newJournal(), filepath.Join(t.TempDir(), "acme")
 	// Clients must show a certificate here; the authority has none to show.
-	o := Options{ClientAuth: Require, ClientCA: api.file, Log: log.logger(), ACME: ACMEOptions{Enabled: true, Email: "ops@weir.test",
+	o := Options{Listeners: clientsOf(Require, api.file), Log: log.logger(), ACME: ACMEOptions{Enabled: true, Email: "ops@weir.test",
 		Domains: []string{byTLS, byHTTP}, Directory: authority.directory, CAFile: api.file, CacheDir: cache}}
 	store := newStore(t, o)
 	tlsAddr := tlsListener.Addr().String()

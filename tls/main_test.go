@@ -240,3 +240,8 @@ func run(t testing.TB, s *Store) (stop func()) {
 	t.Cleanup(stop)
 	return stop
 }
+
+// clientsOf returns the client authentication of a Mux that names no listener.
+func clientsOf(mode ClientAuth, caFile string) map[string]ListenerOptions {
+	return map[string]ListenerOptions{"": {ClientAuth: mode, ClientCA: caFile}}
+}

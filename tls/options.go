@@ -72,19 +72,17 @@ type Options struct {
 	MinVersion   uint16 // crypto/tls.VersionTLS12 (also 0) or VersionTLS13
 	Certificates []Pair
 	ACME         ACMEOptions
-	ClientAuth   ClientAuth
-	ClientCA     string // PEM roots that sign client certificates; needed for Request and Require
 	Log          *slog.Logger
 
-	// Listeners holds the settings of each listener, by [MuxOptions.Listener]. A Mux that names none uses the settings above.
+	// Listeners holds the settings of each listener, by [MuxOptions.Listener]. A Mux that names none has the key "", which may be absent.
 	Listeners map[string]ListenerOptions
 }
 
-// ListenerOptions are the settings of one listener. It doesn't inherit ClientAuth and ClientCA from [Options].
+// ListenerOptions are the settings of one listener.
 type ListenerOptions struct {
 	VirtualHosts []VirtualHost // If it is not nil, it replaces Options.Certificates and ACME.
 	ClientAuth   ClientAuth
-	ClientCA     string
+	ClientCA     string // PEM roots that sign client certificates; needed for Request and Require
 }
 
 // VirtualHost binds certificates to a host name, regardless of the names in them.
@@ -95,7 +93,7 @@ type VirtualHost struct {
 
 // allListeners returns Listeners, and the settings of a Mux that names none under "".
 func (o Options) allListeners() map[string]ListenerOptions {
-	all := map[string]ListenerOptions{"": {ClientAuth: o.ClientAuth, ClientCA: o.ClientCA}}
+	all := map[string]ListenerOptions{"": {}}
 	maps.Copy(all, o.Listeners)
 	return all
 }

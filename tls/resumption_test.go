@@ -71,12 +71,12 @@ func TestResumedSessionCannotDodgeClientCertificate(t *testing.T) {
 		anonymous.visit(true)
 
 		// Under Request crypto/tls would resume it; but then the client would never be asked for its certificate.
-		o.ClientAuth, o.ClientCA = Request, clients.file
+		o.Listeners = clientsOf(Request, clients.file)
 		must(t, store.Reload(o))
 		anonymous.visit(false)
 		anonymous.visit(true)
 
-		o.ClientAuth, o.ClientCA = Require, clients.file
+		o.Listeners = clientsOf(Require, clients.file)
 		must(t, store.Reload(o))
 		if got := visit(t, addr, anonymous.cfg); got.err == nil {
 			t.Errorf("a session from before answered %q with client certificates required", got.text)
@@ -86,7 +86,7 @@ func TestResumedSessionCannotDodgeClientCertificate(t *testing.T) {
 			t.Errorf("resumed without the client's certificate: %q", got.text)
 		}
 
-		o.ClientCA = others.file
+		o.Listeners = clientsOf(Require, others.file)
 		must(t, store.Reload(o))
 		if got := visit(t, addr, alice.cfg); got.err == nil {
 			t.Errorf("a session under another client CA answered %q", got.text)

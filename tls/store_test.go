@@ -158,7 +158,7 @@ func TestClientCertificates(t *testing.T) {
 	f := func(mode ClientAuth, certs []stdtls.Certificate, want string, ok bool) {
 		t.Helper()
 		for _, version := range []uint16{stdtls.VersionTLS12, stdtls.VersionTLS13} {
-			_, addr := serve(t, MuxOptions{TLS: newStore(t, Options{Certificates: pairs, ClientAuth: mode, ClientCA: clients.file})}, describe)
+			_, addr := serve(t, MuxOptions{TLS: newStore(t, Options{Certificates: pairs, Listeners: clientsOf(mode, clients.file)})}, describe)
 			got := visit(t, addr, &stdtls.Config{RootCAs: c.pool(), ServerName: "a.example", MaxVersion: version,
 				GetClientCertificate: func(*stdtls.CertificateRequestInfo) (*stdtls.Certificate, error) {
 					if len(certs) == 0 {
@@ -216,7 +216,7 @@ func TestOpenConnectionsOutliveReload(t *testing.T) {
 	nc, err := stdtls.Dial("tcp", addr, &stdtls.Config{RootCAs: c.pool(), ServerName: "a.example"})
 	must(t, err)
 	defer nc.Close()
-	must(t, store.Reload(Options{Certificates: []Pair{c.files("b", ask{names: []string{"b.example"}})}, ClientAuth: Require, ClientCA: c.file}))
+	must(t, store.Reload(Options{Certificates: []Pair{c.files("b", ask{names: []string{"b.example"}})}, Listeners: clientsOf(Require, c.file)}))
 	if _, err := nc.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
@@ -253,10 +253,10 @@ func TestErrorsOfOptions(t *testing.T) {
 	f(Options{Certificates: []Pair{{a.Cert, b.Key}}}, a.Cert, b.Key, "are not a pair")
 	f(Options{Certificates: []Pair{{junk, a.Key}}}, junk, "PEM")
 	f(Options{Certificates: []Pair{cn}}, cn.Cert, "no subject alternative names")
-	f(Options{Certificates: []Pair{a}, ClientAuth: Require}, "needs a CA file")
-	f(Options{Certificates: []Pair{a}, ClientAuth: 9, ClientCA: c.file}, "mode 9")
-	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: junk}, junk, "contains no certificate")
-	f(Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: "gone.pem"}, "client CA file gone.pem does not exist")
+	f(Options{Certificates: []Pair{a}, Listeners: clientsOf(Require, "")}, "needs a CA file")
+	f(Options{Certificates: []Pair{a}, Listeners: clientsOf(9, c.file)}, "mode 9")
+	f(Options{Certificates: []Pair{a}, Listeners: clientsOf(Request, junk)}, junk, "contains no certificate")
+	f(Options{Certificates: []Pair{a}, Listeners: clientsOf(Request, "gone.pem")}, "client CA file gone.pem does not exist")
 	f(on(ACMEOptions{}), "no domains")
 	f(on(ACMEOptions{Domains: []string{"*.example.org"}}), `"*.example.org"`, "DNS-01")
 	f(on(ACMEOptions{Domains: []string{"localhost"}}), `"localhost"`, "public host name")

@@ -97,7 +97,7 @@ func TestPeriodicLook(t *testing.T) {
 func TestBadFileIsLoggedOnce(t *testing.T) {
 	c, log := newCA(t, "root"), newJournal()
 	a := c.files("a", ask{names: []string{"a.example"}})
-	store := newStore(t, Options{Certificates: []Pair{a}, ClientAuth: Request, ClientCA: c.file, Log: log.logger()})
+	store := newStore(t, Options{Certificates: []Pair{a}, Listeners: clientsOf(Request, c.file), Log: log.logger()})
 	must(t, os.WriteFile(a.Cert, []byte("junk"), 0o600))
 	must(t, os.WriteFile(c.file, []byte("junk"), 0o600))
 	for range 5 {
@@ -110,7 +110,7 @@ func TestBadFileIsLoggedOnce(t *testing.T) {
 
 func TestChangedClientCADropsSessions(t *testing.T) {
 	c, clients, others := newCA(t, "root"), newCA(t, "clients"), newCA(t, "others")
-	o := Options{Certificates: []Pair{c.files("a", ask{names: []string{"a.example"}})}, ClientAuth: Require, ClientCA: clients.file}
+	o := Options{Certificates: []Pair{c.files("a", ask{names: []string{"a.example"}})}, Listeners: clientsOf(Require, clients.file)}
 	store := newStore(t, o)
 	_, addr := serve(t, MuxOptions{TLS: store}, describe)
 	alice := session{t, addr, &stdtls.Config{RootCAs: c.pool(), ServerName: "a.example", ClientSessionCache: stdtls.NewLRUClientSessionCache(8),

@@ -127,7 +127,7 @@ func (m *Meter) Stats() (payers int, overflow uint64) {
 
 func (m *Meter) shard(id ID) *shard { return &m.shards[id.hash()>>(64-shardBits)] }
 
-// Add adds used to a row, or returns false if the row needs Begin. id must not be zero.
+// Add adds used to a row, or returns false if the row needs BeginWithPlan. id must not be zero.
 func (m *Meter) Add(id ID, used *Counts) bool {
 	s := m.shard(id)
 	s.mu.Lock()
@@ -140,13 +140,9 @@ func (m *Meter) Add(id ID, used *Counts) bool {
 	return found
 }
 
-// Begin is Add with the parts of the row's Key. It calls payer only to name a new one. It returns whom it has counted for,
+// BeginWithPlan is Add with the parts of the row's Key. It calls payer only to name a new one. It returns whom it has counted for,
 // which is the scheme's Overflow if there is no room. The request's other rows must go there too.
-func (m *Meter) Begin(id ID, used *Counts, scheme *Scheme, payer func() Payer, route string, policies []byte) PayerID {
-	return m.BeginWithPlan(id, used, scheme, payer, Plan{}, route, policies)
-}
-
-// BeginWithPlan is Begin for usage under a plan, which must be a part of id.Item. A payer has one place under all plans.
+// plan must be a part of id.Item. A payer has one place under all plans.
 func (m *Meter) BeginWithPlan(id ID, used *Counts, scheme *Scheme, payer func() Payer, plan Plan, route string, policies []byte) PayerID {
 	key := Key{Payer: scheme.overflow, Route: route, Policy: m.list(policies)}
 	if id.Payer != scheme.overflowID {

@@ -32,7 +32,7 @@ var seed = maphash.MakeSeed()
 func count(m *Meter, route, tenant string, used Counts) {
 	id := ID{PayerID{Lo: maphash.String(seed, tenant)}, maphash.String(seed, route)}
 	if !m.Add(id, &used) {
-		m.Begin(id, &used, byTenant, func() Payer { return Payer("tenant=" + tenant) }, route, []byte(",p"))
+		m.BeginWithPlan(id, &used, byTenant, func() Payer { return Payer("tenant=" + tenant) }, Plan{}, route, []byte(",p"))
 	}
 }
 

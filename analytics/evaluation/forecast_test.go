@@ -76,7 +76,7 @@ func reached(hours int, chance float64) float64 {
 				for _, y := range x[i+1:][:hours] {
 					total += y
 				}
-				m.count(f.Chance(total, hours) <= chance)
+				m.count(f.Totals(hours)[hours].Chance(total) <= chance)
 			}
 		}
 	}

@@ -48,8 +48,3 @@ func (f *Forecaster) Totals(hours int) []Total {
 	}
 	return totals
 }
-
-// Chance returns how likely the next h hours bring at least amount.
-func (f *Forecaster) Chance(amount float64, h int) float64 {
-	return f.Totals(h)[max(h, 0)].Chance(amount)
-}

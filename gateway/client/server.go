@@ -85,9 +85,6 @@ func (s *Server) SetListeners(l Listeners) {
 // Draining reports whether Drain was called.
 func (s *Server) Draining() bool { return s.draining.Load() }
 
-// Cutting reports whether the time for draining is over.
-func (s *Server) Cutting() bool { return s.cutting.Load() }
-
 // configure brings c's listener up to date.
 func (s *Server) configure(c *channel) {
 	if all := s.listeners.Load(); all != c.config {

@@ -46,10 +46,8 @@ func NewRules(types []string, minimum int64) (*Rules, error) {
 // Response is the input to Rules. Header values are raw, or "" if absent.
 type Response struct {
 	Status       int
-	Head         bool   // it answers HEAD
 	Type         string // Content-Type
 	Encoding     string // Content-Encoding
-	Range        string // Content-Range
 	CacheControl string
 	Length       int64 // of the body, -1 if it is not known
 }
@@ -58,7 +56,7 @@ type Response struct {
 // not say no-transform. Check the request with [NoTransform] too. It does not allocate.
 func (r *Rules) Suitable(resp *Response) bool {
 	switch s := resp.Status; {
-	case s < 200, s == 204, s == 205, s == 206, s == 304, resp.Head, resp.Range != "":
+	case s < 200, s == 204, s == 205, s == 206, s == 304:
 		return false
 	case resp.Length >= 0 && (resp.Length < r.minimum || resp.Length == 0):
 		return false

@@ -35,8 +35,6 @@ func TestSuitable(t *testing.T) {
 	for _, s := range []int{0, 100, 101, 103, 204, 205, 206, 304} {
 		f(false, status(s))
 	}
-	f(false, func(r *Response) { r.Head = true })
-	f(false, func(r *Response) { r.Range = "bytes 0-1/2" })
 	f(true, length(100))
 	f(false, length(99))
 	f(false, length(0))

@@ -3,6 +3,7 @@ package load
 import (
 	"encoding/binary"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -78,7 +79,7 @@ func TestShed(t *testing.T) {
 	m, p := newMonitor(t)
 	shed := func(priority request.Priority) (n uint64) {
 		for range 400 {
-			if _, shed := p.Shed(Band(priority), nil); shed {
+			if _, shed := p.ShedBy(rand.Uint64(), Band(priority), nil); shed {
 				n++
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -44,14 +43,9 @@ type Pool struct {
 	shared    atomic.Pointer[permits.Pool] // nil: the gate is this gateway's own
 }
 
-// Shed decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The
-// pool's load hits only flows that crowd its queue, so that the others don't pay for them. crowds is [Pool.Crowds] for
-// the request's class.
-func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
-	return p.ShedBy(rand.Uint64(), b, crowds)
-}
-
-// ShedBy is Shed with a random number of the caller's.
+// ShedBy decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The
+// pool's load hits only flows that crowd its queue, so that the others don't pay for them. rolls is a random number, and crowds is
+// [Pool.Crowds] for the request's class.
 func (p *Pool) ShedBy(rolls uint64, b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
 	s := p.node.shedder.Load()
 	if s == nil || !s.Shed(b, uint32(rolls)) {

@@ -110,13 +110,13 @@ func gateways(t *testing.T, n int) (all []*Set, peersOfFirst Peers) {
 func TestResetByAnotherGatewaysHashedName(t *testing.T) {
 	all, peers := gateways(t, 3)
 	name := all[1].Summary().Busiest[0].Key
-	r, err := all[0].ResetAmong(peers, name)
+	r, err := Reset{Key: name}.Apply(all[0], peers)
 	mustDo(t, err)
 	expect(t, "result", fmt.Sprint(r.Key, r.Buckets, r.Unreachable, len(r.Warnings)), fmt.Sprint(name, 2, []string{"silent"}, 1))
 	for _, s := range all {
 		expect(t, "left", left(t, s.registry, "q", &call{method: "GET", path: "/", fields: map[string]string{"x-tenant": "acme"}}), 5)
 	}
-	if _, err := all[0].ResetAmong(peers, "nobody"); !errors.Is(err, ErrUnknown) || !strings.Contains(err.Error(), "silent") {
+	if _, err := (Reset{Key: "nobody"}).Apply(all[0], peers); !errors.Is(err, ErrUnknown) || !strings.Contains(err.Error(), "silent") {
 		t.Errorf("an unknown key: %v", err)
 	}
 }
@@ -125,7 +125,7 @@ func TestResetByTheNameOfAForecast(t *testing.T) {
 	all, peers := gateways(t, 3)
 	name := all[1].ReadQuotas(t.Context(), nil)[0].Key
 	retainCallers(all[1].registry.callers, nil)
-	r, err := all[0].ResetAmong(peers, name)
+	r, err := Reset{Key: name}.Apply(all[0], peers)
 	mustDo(t, err)
 	if r.Buckets != 2 || len(r.Warnings) != 1 || len(r.Unreachable) != 1 {
 		t.Errorf("%+v", r)

@@ -77,9 +77,6 @@ func (s *Set) ApplyPlan(r *request.Request, route *config.Route) verdict.Verdict
 	return verdict.Verdict{}
 }
 
-// HasPlan reports whether the configuration has a plan.
-func (s *Set) HasPlan(name string) bool { return s.plans[name] != nil }
-
 // MissingPlans returns how many customers have each plan that the configuration lacks. They are refused.
 func (s *Set) MissingPlans() map[string]int {
 	missing := s.registry.Customers.Plans()

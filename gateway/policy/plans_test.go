@@ -141,7 +141,7 @@ func TestViewsFollowThePlan(t *testing.T) {
 	}{{acmeOn("free"), "2/5"}, {acmeOn("gold"), "7/10"}, {acmeOn("gold", customer.Limit{Policy: "p", Limit: 50}), "47/50"}} {
 		g.Customers.PutCustomer(step.customer)
 		expect(t, "keys and forecasts", shown(t, g, &known), step.want)
-		u, err := s.Usage("acme")
+		u, err := s.UsageAmong(nil, "acme")
 		mustDo(t, err)
 		expect(t, "usage", fmt.Sprint(u.Policies[0].Remaining, "/", u.Policies[0].Limit), step.want)
 		l := s.CustomerLimits(nil, step.customer)[0]

@@ -27,17 +27,6 @@ type KeyReset struct {
 	Warnings    []string `json:"warnings,omitempty" doc:"Warnings about usage that was not reset."`
 }
 
-// Reset is ResetAmong for this gateway alone. It returns the key's display name and how many buckets it cleared.
-func (s *Set) Reset(key string) (name string, n int, err error) {
-	r, err := s.ResetAmong(nil, key)
-	return r.Key, r.Buckets, err
-}
-
-// ResetAmong clears what a key has spent at all gateways, as [Reset.Apply] does without a policy.
-func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
-	return Reset{Key: key}.Apply(s, peers)
-}
-
 // Reset selects what to clear. Without a Policy it spares the quotas that never renew, because a reset gives their units away again.
 type Reset struct {
 	Key, Policy string

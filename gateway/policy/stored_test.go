@@ -82,7 +82,7 @@ func TestACallersStoreGetsUnits(t *testing.T) {
 	}
 	request := func(g *Registry) { spend(g, 1, acmeGold.fields) }
 	reset := func(g *Registry) {
-		_, _, err := g.current.Load().Reset("acme")
+		_, err := Reset{Key: "acme"}.Apply(g.current.Load(), nil)
 		mustDo(t, err)
 	}
 

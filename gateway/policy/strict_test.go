@@ -70,7 +70,7 @@ func TestResetKeepsTheEstimateOfARunningRequestInEveryScope(t *testing.T) {
 			mustDo(t, s.store.Wait(t.Context()))
 		}
 		plain.charge(g)
-		if _, _, err := s.Reset("192.0.2.1"); err != nil {
+		if _, err := (Reset{Key: "192.0.2.1"}).Apply(s, nil); err != nil {
 			t.Fatalf("%s: %v", scope, err)
 		}
 		expect(t, scope, left(t, g, "p", plain), 7)

@@ -105,9 +105,6 @@ type KeyPart struct {
 	Left    int64 // its remaining units
 }
 
-// Usage is UsageAmong for this gateway alone.
-func (s *Set) Usage(key string) (*Usage, error) { return s.UsageAmong(nil, key) }
-
 // UsageAmong returns what a key has spent, or ErrUnknown, and watches the key from now on. A key is the name used in a check, the
 // values of a policy's dimensions joined by colons, or a name that any gateway has shown. DIMENSION:VALUE also finds the
 // buckets with that value.

@@ -31,7 +31,7 @@ func TestUsage(t *testing.T) {
 	spend(g, 12, map[string]string{"x-tenant": "a", "x-user": "u"})
 	f := func(key string, want ...string) {
 		t.Helper()
-		u, err := s.Usage(key)
+		u, err := s.UsageAmong(nil, key)
 		if err != nil {
 			t.Errorf("%s: %v", key, err)
 			return
@@ -52,7 +52,7 @@ func TestUsage(t *testing.T) {
 	f("a", "plan 90 of 100, 10+0", "seats 2 of 2, 10+0")
 	f("a:u", "user 0 of 10, 10+2")
 	for _, key := range []string{"b", "a:v", "u", "a:u:x", ""} {
-		if u, err := s.Usage(key); !errors.Is(err, ErrUnknown) {
+		if u, err := s.UsageAmong(nil, key); !errors.Is(err, ErrUnknown) {
 			t.Errorf("%q: %+v %v", key, u, err)
 		}
 	}
@@ -69,12 +69,12 @@ func TestUsage(t *testing.T) {
 		t.Errorf("%+v", a)
 	}
 	f("who", "plan 88 of 100, 11+0", "token 3 of 5, 1+0", "by-key 1 of 3, 1+1", "seats 2 of 2, 10+0")
-	if name, n, err := s.Reset("who"); err != nil || n != 3 || name != "who" { // seats have nothing to forget
-		t.Errorf("%d buckets, %v", n, err)
+	if r, err := (Reset{Key: "who"}).Apply(s, nil); err != nil || r.Buckets != 3 || r.Key != "who" { // seats have nothing to forget
+		t.Errorf("%d buckets, %v", r.Buckets, err)
 	}
 	f("a", "plan 100 of 100, 11+0", "seats 2 of 2, 10+0")
-	if name, n, err := s.Reset("nobody"); !errors.Is(err, ErrUnknown) || name != "" {
-		t.Errorf("%q: %d buckets, %v", name, n, err)
+	if r, err := (Reset{Key: "nobody"}).Apply(s, nil); !errors.Is(err, ErrUnknown) || r.Key != "" {
+		t.Errorf("%q: %d buckets, %v", r.Key, r.Buckets, err)
 	}
 	spend(g, 2, map[string]string{"x-tenant": "2001:db8::1", "x-user": "u:1"}) // values may hold colons
 	f("2001:db8::1:u:1", "user 8 of 10, 2+0")
@@ -143,7 +143,7 @@ func TestSecretKeysAreHashed(t *testing.T) {
 	}
 	alias := sum.Busiest[0].Key
 	for _, key := range []string{alias, "s3cret"} {
-		u, err := g.current.Load().Usage(key)
+		u, err := g.current.Load().UsageAmong(nil, key)
 		if err != nil || len(u.Policies) != 1 || u.Policies[0].Policy != "token" || u.Key != alias {
 			t.Errorf("%+v %v", u, err)
 		}
@@ -151,8 +151,8 @@ func TestSecretKeysAreHashed(t *testing.T) {
 	if sum := g.current.Load().Summary(); strings.Contains(fmt.Sprint(sum), "s3cret") || len(g.callers.Named("s3cret", mono.Now())) > 0 {
 		t.Errorf("%+v", sum)
 	}
-	if name, n, err := g.current.Load().Reset("s3cret"); name != alias || n != 1 || err != nil {
-		t.Errorf("%q, %d buckets, %v", name, n, err)
+	if r, err := (Reset{Key: "s3cret"}).Apply(g.current.Load(), nil); r.Key != alias || r.Buckets != 1 || err != nil {
+		t.Errorf("%q, %d buckets, %v", r.Key, r.Buckets, err)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestRates(t *testing.T) {
 	f := map[string]string{"x-tenant": "a"}
 	spend(g, 1, f)
 	usage := func() PolicyUsage {
-		u, err := g.current.Load().Usage("a")
+		u, err := g.current.Load().UsageAmong(nil, "a")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -179,7 +179,7 @@ func TestRates(t *testing.T) {
 	if u := usage(); u.Rate1s == nil || u.Rate1s.Allowed != 0 || u.Rate1m == nil || u.Rate1m.Allowed > 2 || u.Allowed != 100 {
 		t.Errorf("%+v %+v %+v", u, u.Rate1s, u.Rate1m)
 	}
-	g.current.Load().Reset("a")
+	Reset{Key: "a"}.Apply(g.current.Load(), nil)
 	reload(t, g, strings.Replace(callersYAML, "name: plan,", "name: other,", 1))
 	if len(g.callers.Named("a", at)) == 0 { // seats are still there
 		t.Error("forgotten at a reload")

@@ -25,7 +25,7 @@ func connect(t *testing.T, v *Visit, hasFallback bool, hosts []string) string {
 	met := map[string]string{}
 	elapsed := func() time.Duration { return mono.Now().Sub(v.Request.Start) }
 	v.SetDeadline(30 * time.Second)
-	for again := true; again; again = v.Retry("POST") {
+	for again := true; again; again = v.RetryWithin(nil, "POST") {
 		if _, refusal := v.Lease(hasFallback); refusal.Refuses() {
 			t.Fatal(refusal)
 		}

@@ -146,7 +146,7 @@ func TestPermitWaitsForRoom(t *testing.T) {
 	refused := func(v *Visit) bool {
 		v.Lease(false)
 		v.Report(Result{Fault: FaultConnect}, nil)
-		return v.Retry("POST") && v.next.Endpoint().Address() == "127.0.0.1:1"
+		return v.RetryWithin(nil, "POST") && v.next.Endpoint().Address() == "127.0.0.1:1"
 	}
 	f("drained", time.Second, true, drained)
 	f("drained, and the other stays full", 3*time.Second, false, drained)

@@ -99,7 +99,7 @@ func serve(t *testing.T, v *Visit, method string, h *http1.Head, script ...Resul
 	if v.Enter(v.Pool, true).Refuses() || v.TakeSeat().Refuses() {
 		t.Fatal("no seat")
 	}
-	for again := true; again; again = v.Retry(method) {
+	for again := true; again; again = v.RetryWithin(nil, method) {
 		if _, refusal := v.Lease(false); refusal.Refuses() {
 			t.Fatal(refusal)
 		}

@@ -37,7 +37,7 @@ func TestPreemptionHandsOverThePermit(t *testing.T) {
 		t.Fatal("the export was not cancelled")
 	}
 	export.Report(Result{Fault: FaultPreempted, Sent: true}, nil)
-	if export.Retry("GET") {
+	if export.RetryWithin(nil, "GET") {
 		t.Error("the export is retried")
 	}
 	export.Leave(mono.Now())

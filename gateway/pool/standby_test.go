@@ -49,7 +49,7 @@ func standBy(t *testing.T, timeout time.Duration, f func(t *testing.T, s *standi
 				v.Leave(mono.Now())
 			}()
 			v.TakeSeat()
-			for code, again := grpc.Unavailable, true; again; code, again = grpc.OK, v.Retry("POST") {
+			for code, again := grpc.Unavailable, true; again; code, again = grpc.OK, v.RetryWithin(nil, "POST") {
 				v.Lease(false)
 				v.Report(Result{Status: 200, Sent: true, Code: code}, response("grpc-retry-pushback-ms", "500"))
 				v.Result.rests = code == grpc.Unavailable // as if it had been failing, so that its sample stands out

@@ -264,11 +264,6 @@ func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 	return miss
 }
 
-// Retry decides whether to repeat the last attempt, waits out the backoff, and picks the next endpoint. method is the one that
-// endpoints get. After true, the caller discards the response, if there is one, and calls Lease. After false the last result stands:
-// even an error response is better than none.
-func (v *Visit) Retry(method string) bool { return v.RetryWithin(nil, method) }
-
 // RetryLimits are the rate limits that may count a request's retries.
 type RetryLimits interface {
 	// Charged reports whether any limit does.
@@ -277,7 +272,9 @@ type RetryLimits interface {
 	Charge(due mono.Time, c interface{ Gone() bool }) (end func(sent bool), ok bool)
 }
 
-// RetryWithin is Retry, but it also waits out a pause and charges the retry to limits, which may be nil.
+// RetryWithin decides whether to repeat the last attempt, waits out the backoff and any pause, and picks the next endpoint.
+// It charges the retry to limits, which may be nil. method is the one that endpoints get. After true, the caller discards the
+// response, if there is one, and calls Lease. After false the last result stands: even an error response is better than none.
 func (v *Visit) RetryWithin(limits RetryLimits, method string) (again bool) {
 	wait, ok := v.retryAfter(method)
 	if !ok {

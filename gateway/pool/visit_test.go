@@ -221,7 +221,7 @@ func TestLeaveBetweenAttempts(t *testing.T) {
 	v.TakeSeat()
 	v.Lease(false)
 	v.Report(Result{Status: 503, Sent: true}, response("", ""))
-	v.Retry("GET")
+	v.RetryWithin(nil, "GET")
 	holds(t, v.Pool, 1, 2, 0)
 	v.Leave(mono.Now())
 	holds(t, v.Pool, 0, 0, 0)
@@ -240,7 +240,7 @@ func TestVisitDoesNotAllocate(t *testing.T) {
 		v.TakeSeat()
 		v.Lease(false)
 		v.Report(Result{Status: 200, Sent: true}, h)
-		v.Retry("GET")
+		v.RetryWithin(nil, "GET")
 		v.Leave(v.HeadAt)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)

@@ -52,7 +52,6 @@ type Relay struct {
 	transform.Outgoing
 	Client  *client.Exchange
 	Cache   *caching.Lookup
-	Server  *client.Server
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
 
 	BeforeRead func()      // It is optional. See [upstream.Conn.BeforeRead].

@@ -21,9 +21,6 @@ func (s *Saved) Save(r *Request) {
 	}
 }
 
-// Caller returns the saved request's caller.
-func (s *Saved) Caller() *Caller { return &s.facts.Caller }
-
 // Restore makes r the saved request, as rules read it. r keeps its own Peer.
 func (r *Request) Restore(s *Saved, rules *Rules) {
 	peer := r.Peer

@@ -5,15 +5,6 @@ import (
 	"strings"
 )
 
-// SpellingOverlap returns a function that reports whether the rule other may match a path that differs only by its spelling from
-// one of the rule guarded: see [Loosen]. It takes a When to hold, and knows only the literal prefix of a regular expression.
-func (t *Table) SpellingOverlap() func(guarded, other int) bool {
-	overlap := t.Overlap()
-	return func(guarded, other int) bool {
-		return overlap(guarded, other) && !t.rules[guarded].path.covers(&t.rules[other].path)
-	}
-}
-
 // Overlap returns a function that reports whether two rules may match the same request, in any spelling of its path.
 func (t *Table) Overlap() func(a, b int) bool {
 	outlines := make([]outline, len(t.rules))

@@ -2,10 +2,10 @@ package route
 
 import "testing"
 
-func TestSpellingOverlap(t *testing.T) {
+func TestOverlap(t *testing.T) {
 	f := func(guarded, other Rule, want bool) {
 		t.Helper()
-		if got := mustCompile(t, guarded, other).SpellingOverlap()(0, 1); got != want {
+		if got := mustCompile(t, guarded, other).Overlap()(0, 1); got != want {
 			t.Errorf("%+v before %+v: got %v", guarded, other, got)
 		}
 	}
@@ -21,10 +21,10 @@ func TestSpellingOverlap(t *testing.T) {
 		{"~^/Staff(/|$)", "/*", true},
 		{"~^/Staff(/|$)", "/staff/users", true},
 		{"/staff/*", "/public/*", false},
-		{"/staff/*", "/staff/users", false},
+		{"/staff/*", "/staff/users", true},
 		{"/staff/*", "/", false},
 		{"/staff", "/staff/users", false},
-		{"", "", false},
+		{"", "", true},
 		{"~^/staff(/|$)", "/public/*", false},
 		{"~^/staff(/|$)", "~^/public", false},
 		{"~^/staff(/|$)", "/", false},

@@ -76,9 +76,6 @@ func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 	return d, nil
 }
 
-// Multiplexes reports whether endpoints may speak HTTP/2.
-func (d *Dial) Multiplexes() bool { return d.http2 }
-
 // ErrHandshake is wrapped by errors of the TLS handshake.
 var ErrHandshake = errors.New("tls handshake")
 

@@ -41,9 +41,6 @@ const (
 	reasonCount
 )
 
-// AllReasons is how many reasons come before Preempted. Its value is released, so it never grows. [Count] includes all reasons.
-const AllReasons = Preempted
-
 // Count returns how many reasons there are, including Pass.
 func Count() Reason { return reasonCount }
 

@@ -171,8 +171,7 @@ func kills(m *model, server *servers.Postgres) {
 }
 
 func restore(m *model, server *servers.Postgres) {
-	var gaps []books.Gap
-	options := books.Options{OnGap: func(g books.Gap) { gaps = append(gaps, g) }}
+	var options books.Options
 	b := openPostgres(m.T, server.DSN, options)
 	must(m, b.Take(m.Context(), m.next("a", 3)))
 	backup := server.Standby()
@@ -180,11 +179,11 @@ func restore(m *model, server *servers.Postgres) {
 	backup.SQL("SELECT pg_promote()")
 	b = openPostgres(m.T, backup.DSN, options)
 	must(m, b.Take(m.Context(), m.next("a", 1)))
+	if gaps := backup.SQL("SELECT gateway, journal, first_missing, last_missing FROM weir_usage_gaps"); gaps != "gw|a|4|7" {
+		m.Errorf("the gaps are %q, want records 4 to 7 of journal a", gaps)
+	}
 	for batch := range slices.Chunk(m.records, 2) {
 		must(m, b.Take(m.Context(), batch))
-	}
-	if !slices.Equal(gaps, []books.Gap{{Gateway: "gw", Journal: "a", First: 4, Last: 7}}) {
-		m.Errorf("gaps: %v", gaps)
 	}
 	m.audit(b)
 }

@@ -15,7 +15,6 @@ type Options struct {
 	Zone      *time.Location // cuts hours and days; nil is UTC
 	KeepHours time.Duration  // how long after its end a day keeps its hours; 0 is for ever
 	KeepDays  time.Duration  // how long after its end a day is kept; 0 is for ever
-	OnGap     func(Gap)      // is called once for each gap, at the end of a successful Take; may be nil
 }
 
 // Location returns the zone.

@@ -2,8 +2,6 @@ package books
 
 import (
 	"context"
-	"fmt"
-	"sync"
 	"time"
 
 	"weir/usage"
@@ -61,34 +59,6 @@ func (js Journals) Take(records []usage.Record, zone *time.Location) map[Period]
 		hours[p].Add(r.Rows...)
 	}
 	return hours
-}
-
-// Gap is a run of records that a store lacks although it has a later one. The store still takes them.
-type Gap struct {
-	Gateway, Journal string
-	First, Last      uint64
-}
-
-func (g Gap) String() string {
-	return fmt.Sprintf("the usage store is missing records %d to %d from gateway %s (journal %s)", g.First, g.Last, g.Gateway, g.Journal)
-}
-
-// Gaps remembers the gaps that were reported. The zero value is ready.
-type Gaps struct{ reported sync.Map }
-
-// Report calls f, if there is one, for each new gap. A gap that is being filled from its start is not new.
-func (g *Gaps) Report(journals Journals, f func(Gap)) {
-	for name, j := range journals {
-		next := uint64(1)
-		for _, run := range j.Taken {
-			if run[0] > next && f != nil {
-				if _, known := g.reported.LoadOrStore(Gap{Journal: name, Last: run[0] - 1}, nil); !known {
-					f(Gap{j.Gateway, name, next, run[0] - 1})
-				}
-			}
-			next = run[1] + 1
-		}
-	}
 }
 
 // History is all that a store holds.

@@ -60,7 +60,6 @@ func periodOf(key []byte) books.Period { return books.Period{Day: spanOf(key), S
 type Books struct {
 	file    *store.Tables
 	options books.Options
-	gaps    books.Gaps
 }
 
 // Open opens or creates dir/usage.db.
@@ -85,7 +84,7 @@ func (b *Books) Close() error { return b.file.Close() }
 // Take implements usage.Sink.
 func (b *Books) Take(_ context.Context, records []usage.Record) error {
 	taken := books.JournalsOf(records)
-	err := b.file.Update(func(tx *store.Tx) error {
+	return b.file.Update(func(tx *store.Tx) error {
 		if err := readJournals(tx, taken); err != nil {
 			return err
 		}
@@ -109,10 +108,6 @@ func (b *Books) Take(_ context.Context, records []usage.Record) error {
 		}
 		return merge(tx)
 	})
-	if err == nil {
-		b.gaps.Report(taken, b.options.OnGap)
-	}
-	return err
 }
 
 func readJournals(tx *store.Tx, into books.Journals) error {

@@ -74,7 +74,7 @@ func TestCancelledCalculationStops(t *testing.T) {
 	cancel()
 	for _, prices := range [][]config.Price{nil, {{Price: "1", Per: 1}}} {
 		q := usage.Query{From: at, To: at.Add(time.Hour)}
-		if _, err := Make(ctx, ledger{request("a", "x", at, 1)}, prices, report.Schema{Zone: time.UTC}, q, at); !errors.Is(err, context.Canceled) {
+		if _, err := MakeWithPlans(ctx, ledger{request("a", "x", at, 1)}, prices, nil, report.Schema{Zone: time.UTC}, q, at); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 	}

@@ -59,12 +59,8 @@ type calculation struct {
 	touched  []*account          // those with pending quantities
 }
 
-// Make returns the invoices for a query from Parse. It stops when ctx ends.
-func Make(ctx context.Context, books Books, prices []config.Price, s report.Schema, q usage.Query, now time.Time) (*Statement, error) {
-	return MakeWithPlans(ctx, books, prices, nil, s, q, now)
-}
-
-// MakeWithPlans is Make for the prices of [config.Config.AllPrices]. Unless customers is nil, the payers of s must be customers.
+// MakeWithPlans returns the invoices for a query from Parse, at the prices of [config.Config.AllPrices]. It stops when ctx ends.
+// Unless customers is nil, the payers of s must be customers.
 func MakeWithPlans(
 	ctx context.Context, books Books, prices []config.Price, customers *subscription.List, s report.Schema, q usage.Query, now time.Time,
 ) (*Statement, error) {

@@ -43,7 +43,7 @@ func (l ledger) invoice(t rapid.TB, prices []config.Price, zone *time.Location, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Make(context.Background(), l, prices, schema, q, q.To)
+	s, err := MakeWithPlans(context.Background(), l, prices, nil, schema, q, q.To)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ const (
 type Options struct {
 	Dir      string // created with the first entry; "" keeps entries only in memory
 	MaxBytes int64
-	Retain   time.Duration // how long acknowledged entries are kept for Rewind, in up to a quarter of MaxBytes
+	Retain   time.Duration // how long acknowledged entries are kept for RewindTo, in up to a quarter of MaxBytes
 	Log      *slog.Logger
 }
 

@@ -144,7 +144,7 @@ func TestRewind(t *testing.T) {
 			if j.Has(j.Series(), 1) != (want != "") || Began(j.Series()).Year() != 2000 {
 				t.Errorf("Has or Began is wrong for %s while it holds %q", j.Series(), want)
 			}
-			a.Rewind()
+			a.RewindTo(j.Series(), 1)
 			if expect(t, a, want); j.Stats().Full > 0 {
 				t.Error("acknowledged entries count toward a full journal")
 			}

@@ -113,16 +113,6 @@ func (r *Reader) Ack(e Entry) {
 	j.reclaimLocked()
 }
 
-// Rewind makes r read all entries that the journal still has.
-func (r *Reader) Rewind() {
-	j := r.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, s := range j.all {
-		s.cursors[r.name], s.moved = 0, true
-	}
-}
-
 // Backlog is what a reader has not acknowledged.
 type Backlog struct {
 	Pending int64

@@ -28,7 +28,6 @@ const (
 type Books struct {
 	writer, reader *postgres.DB // a long query does not delay records
 	options        books.Options
-	gaps           books.Gaps
 }
 
 // Open checks the connection string. It does not use the network.

@@ -51,16 +51,12 @@ func (b *Books) Take(ctx context.Context, records []usage.Record) error {
 		return err
 	}
 	journals := books.JournalsOf(records)
-	err := b.changeJournals(ctx, journals, func() (statements []postgres.Statement, err error) {
+	return b.changeJournals(ctx, journals, func() (statements []postgres.Statement, err error) {
 		for hour, sums := range journals.Take(records, b.options.Location()) {
 			statements = append(statements, b.add(sums.Rows(), hour.WholeDay(), hour)...)
 		}
 		return statements, nil
 	})
-	if err == nil {
-		b.gaps.Report(journals, b.options.OnGap)
-	}
-	return err
 }
 
 // changeJournals fills journals from the database and calls change. It then stores them in one transaction with change's statements.

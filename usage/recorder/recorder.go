@@ -156,12 +156,6 @@ func (r *Recorder) Stats() telemetry.UsageStats {
 	return telemetry.UsageStats{Payers: payers, Overflow: overflow, JournalBytes: j.Bytes, JournalFull: j.Full, JournalFailing: j.Err != nil}
 }
 
-// Warnings says what an operator should fix before usage is lost.
-func (r *Recorder) Warnings() []string {
-	all, _ := r.warnings()
-	return all
-}
-
 // warnings also reports whether any of them is about the last minute.
 func (r *Recorder) warnings() (all []string, fresh bool) {
 	journal := r.JournalWarnings()

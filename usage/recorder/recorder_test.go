@@ -82,7 +82,7 @@ var seed, byTenant = maphash.MakeSeed(), usage.NewScheme([]string{"tenant"}, nil
 func (r *Recorder) count(tenant string) {
 	id := usage.ID{Payer: usage.PayerID{Lo: maphash.String(seed, tenant)}}
 	payer := func() usage.Payer { return usage.Payer("tenant=" + tenant) }
-	r.options.Meter.Begin(id, &usage.Counts{Requests: 1}, byTenant, payer, "api", nil)
+	r.options.Meter.BeginWithPlan(id, &usage.Counts{Requests: 1}, byTenant, payer, usage.Plan{}, "api", nil)
 }
 
 // traffic counts a request each second.
@@ -190,7 +190,7 @@ func TestWarningsAndASinkThatHangs(t *testing.T) {
 			r.count(strconv.Itoa(i))
 		}
 		time.Sleep(2 * time.Minute)
-		if got := strings.Join(r.Warnings(), "\n"); !strings.Contains(got, "% full") || !strings.Contains(got, "counted 2 requests as weir:overflow") {
+		if got := strings.Join(append(r.JournalWarnings(), r.OverflowWarnings()...), "\n"); !strings.Contains(got, "% full") || !strings.Contains(got, "counted 2 requests as weir:overflow") {
 			t.Errorf("warnings: %s", got)
 		}
 		began := time.Now()

@@ -56,11 +56,6 @@ func (r *Reader) noteDrops() uint64 {
 	return r.dropped
 }
 
-// NoteLoss records that the books lack some of this gateway's usage since from. A Reader with a Proof finds that out itself.
-func (r *Reader) NoteLoss(from time.Time) {
-	r.merge(map[string]service{r.local.Name: {Dropped: map[int64]time.Time{from.Unix(): time.Now().UTC()}}})
-}
-
 // noteProof records that the Proof, if there is one, knows every run of this data directory.
 func (r *Reader) noteProof(now time.Time) {
 	if r.local.Proof == nil {

@@ -145,7 +145,7 @@ func TestReplacedBooks(t *testing.T) {
 		cluster{}.start("a", dir, "one")
 		a := cluster{}.start("a", dir, "one")
 		a.expect(t, "", "1")
-		a.NoteLoss(time.Now().Add(-time.Second))
+		a.merge(map[string]service{"a": {Dropped: map[int64]time.Time{time.Now().Unix() - 1: time.Now().UTC()}}})
 		a.expect(t, "", "1 a:dropped")
 		cluster{}.start("a", dir, "two").expect(t, "", "1 a:lost")
 	})

@@ -141,7 +141,7 @@ func (f *fixture) get(fields ...string) *request.Request {
 }
 
 func (f *fixture) prove(address, field string) verdict.Verdict {
-	return f.route.Prove(f.request(address, "GET /", field))
+	return f.route.ProveAt(f.request(address, "GET /", field), Entrance{})
 }
 
 // outcome describes a refusal as "status detail", and an admitted caller as "pass name/plan".
@@ -155,7 +155,7 @@ func outcome(r *request.Request, v verdict.Verdict) string {
 // expect proves a request. want is the outcome, or for a refusal its beginning.
 func (f *fixture) expect(r *request.Request, want string) {
 	f.t.Helper()
-	v := f.route.Prove(r)
+	v := f.route.ProveAt(r, Entrance{})
 	if got := outcome(r, v); got != want && !(v.Refuses() && strings.HasPrefix(got, want)) {
 		f.t.Errorf("got %q, want %q", got, want)
 	}

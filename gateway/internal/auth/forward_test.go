@@ -100,9 +100,9 @@ func TestWhatIsCached(t *testing.T) {
 		{"a cookie", "/200", "a", http.Header{"Set-Cookie": {"s=1"}}, 2},
 	} {
 		f, s := withService(t, "", ", cache: 1h", c.fields)
-		f.route.Prove(f.getPath(c.path, "Authorization: Bearer a"))
+		f.route.ProveAt(f.getPath(c.path, "Authorization: Bearer a"), Entrance{})
 		must(t, f.reload(s.auth(", cache: 1h"))) // the cache outlives it
-		f.route.Prove(f.getPath(c.path, "Authorization: Bearer "+c.secondToken))
+		f.route.ProveAt(f.getPath(c.path, "Authorization: Bearer "+c.secondToken), Entrance{})
 		if got := s.calls.Load(); got != c.calls {
 			t.Errorf("%s: %d calls, want %d", c.name, got, c.calls)
 		}

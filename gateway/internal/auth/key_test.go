@@ -83,7 +83,7 @@ func TestChallenges(t *testing.T) {
 	} {
 		f := fixtureWith(t, c.auth)
 		r := f.get(c.field)
-		f.route.Prove(r)
+		f.route.ProveAt(r, Entrance{})
 		if got := r.Credentials.Challenge; !slices.Equal(got, []string{c.want}) {
 			t.Errorf("%s with %q: %q, want %q", c.auth, c.field, got, c.want)
 		}
@@ -112,7 +112,7 @@ func TestOnlyARealRequestUsesAKey(t *testing.T) {
 	if v := f.route.ProveAt(f.get("X-Api-Key: used"), Entrance{Explains: true}); v.Refuses() || used() {
 		t.Errorf("after Explain: %+v, and used is %v", v, used())
 	}
-	if v := f.route.Prove(f.get("X-Api-Key: used")); v.Refuses() || !used() {
+	if v := f.route.ProveAt(f.get("X-Api-Key: used"), Entrance{}); v.Refuses() || !used() {
 		t.Errorf("after Prove: %+v, and used is %v", v, used())
 	}
 }

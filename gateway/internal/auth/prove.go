@@ -28,9 +28,6 @@ type attempt struct {
 	revoked   bool
 }
 
-// Prove is ProveAt for a request that came to a listener.
-func (r *Route) Prove(req *request.Request) verdict.Verdict { return r.ProveAt(req, Entrance{}) }
-
 // ProveAt finds out who calls, sets the request's Caller and Credentials, and says whether that caller may use the route. It may
 // wait: for new token keys, for a turn to check a password, or for a forward-auth service.
 func (r *Route) ProveAt(req *request.Request, by Entrance) verdict.Verdict {

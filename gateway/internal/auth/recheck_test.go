@@ -49,7 +49,7 @@ func TestHoldsAfterAReload(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			f := fixtureWith(t, "require: "+c.before, issuers)
 			r := f.get(c.field)
-			if v := f.route.Prove(r); v.Refuses() || !f.holds(r) {
+			if v := f.route.ProveAt(r, Entrance{}); v.Refuses() || !f.holds(r) {
 				t.Fatalf("the request does not pass before the reload: %+v", v)
 			}
 			must(t, f.reload("require: "+c.after, c.issuers))
@@ -80,7 +80,7 @@ func TestHoldsUntilTheProofExpires(t *testing.T) {
 			token, certificate bool
 		}{{time.Hour, true, true}, {29 * time.Second, true, false}, {time.Second, false, false}} {
 			time.Sleep(step.after)
-			passes := !f.route.Prove(f.get(field)).Refuses()
+			passes := !f.route.ProveAt(f.get(field), Entrance{}).Refuses()
 			if f.holds(byToken) != step.token || passes != step.token || f.holds(byCertificate) != step.certificate || !f.holds(lasting) {
 				t.Errorf("%+v does not hold", step)
 			}
@@ -95,7 +95,7 @@ func TestHoldsUntilASpareTokenExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fixtureWith(t, "require: [key, jwt]", issuers)
 		both, keyAlone := f.get("X-Api-Key: used", bearer(ownSecret, nil)), f.get("X-Api-Key: used")
-		if f.route.Prove(both).Refuses() || f.route.Prove(keyAlone).Refuses() || both.Caller.Proof != request.ByKey {
+		if f.route.ProveAt(both, Entrance{}).Refuses() || f.route.ProveAt(keyAlone, Entrance{}).Refuses() || both.Caller.Proof != request.ByKey {
 			t.Fatal("the key does not admit both requests")
 		}
 		time.Sleep(time.Hour)

@@ -169,7 +169,7 @@ func (f *fleet) start(name, dir string) *gateway {
 func (g *gateway) serve(tenant string, requests int64) {
 	id := usage.ID{Payer: usage.PayerID{Lo: maphash.String(seed, tenant)}}
 	g.meter.Activity.Enter()
-	g.meter.Begin(id, &usage.Counts{Requests: requests}, byTenant, func() usage.Payer { return usage.Payer("tenant=" + tenant) }, "api", nil)
+	g.meter.BeginWithPlan(id, &usage.Counts{Requests: requests}, byTenant, func() usage.Payer { return usage.Payer("tenant=" + tenant) }, usage.Plan{}, "api", nil)
 	g.meter.Activity.Leave()
 	time.Sleep(2 * heartbeatEvery)
 }

@@ -119,7 +119,10 @@ func (s *server) forward(r *request, f *flow, work float64, sent mono.Time) {
 	}
 	if s.model == refuses && len(s.jobs) >= s.workers {
 		f.failed++
-		w.after(refusalTakes, func() { r.gateway.do(func() { r.seat.LeaveRefused(shaping.Ignore, refusalTakes, w.now()) }) })
+		leave := func() {
+			r.seat.LeaveWith(shaping.Observation{Sample: shaping.Ignore, RTT: refusalTakes, Now: w.now(), Refused: true}, refusalTakes)
+		}
+		w.after(refusalTakes, func() { r.gateway.do(leave) })
 		return
 	}
 	s.advance()

@@ -107,9 +107,6 @@ func (s *Stream) Head() (*http1.Head, http1.Fault) { return &s.head.Head, s.head
 // IsConnect reports whether the request is an extended CONNECT (RFC 8441).
 func (s *Stream) IsConnect() bool { return s.connect }
 
-// Length returns the request's content-length, or -1.
-func (s *Stream) Length() int64 { return s.length }
-
 // HasBody reports whether the request has a body, even an empty one.
 func (s *Stream) HasBody() bool { return s.body }
 

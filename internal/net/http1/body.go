@@ -145,15 +145,6 @@ func (b *Body) Here() bool {
 	return b.done || b.kind == bodyLength && int64(b.rd.Buffered()) >= b.left
 }
 
-// Pending reports whether Next can return without reading from the connection. For a chunked body it may give a false negative.
-func (b *Body) Pending() bool {
-	if b.done || b.kind == bodyStream && b.stream.Drained() {
-		return true
-	}
-	n := b.rd.Buffered()
-	return n > 0 && (b.kind != bodyChunked || b.state == chunkData)
-}
-
 // Next returns the next piece of the body as a view that is valid until the following call. At the end it returns io.EOF;
 // io.ErrUnexpectedEOF means that the connection ended inside the body; a [Fault], that the framing is malformed.
 func (b *Body) Next() ([]byte, error) { return b.next((*Body).fill) }

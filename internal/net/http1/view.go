@@ -33,12 +33,6 @@ func (h *Head) AppendField(dst []byte, i int) []byte {
 	return append(dst, '\r', '\n')
 }
 
-// Text returns name and value of field i as parts of text, which is a copy of Buf.
-func (h *Head) Text(text string, i int) (name, value string) {
-	f := &h.Fields[i]
-	return text[f.name : f.name+uint32(f.nameLen)], text[f.value : f.value+f.valueLen]
-}
-
 // HasPlainNames returns true only if no field has Again or Underscore set.
 func (h *Head) HasPlainNames() bool { return h.plainNames }
 

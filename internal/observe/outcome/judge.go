@@ -76,14 +76,6 @@ func New() *Judge {
 // Diagnoses returns what the last step has found. Don't change the result.
 func (j *Judge) Diagnoses() []Diagnosis { return j.latest.Load().findings }
 
-// Findings is Diagnoses without the causes.
-func (j *Judge) Findings() (all []Finding) {
-	for _, d := range j.Diagnoses() {
-		all = append(all, d.Finding)
-	}
-	return all
-}
-
 // Step judges the events since the last step.
 func (j *Judge) Step(c Context) {
 	j.now++

@@ -86,7 +86,7 @@ func (r *rig) run(steps int, flows ...flow) (got string) {
 			}
 		}
 		r.Step(r.Context)
-		switch found := r.Findings(); {
+		switch found := r.Diagnoses(); {
 		case len(found) == 0:
 			got += "."
 		case found[0].IsNotice:
@@ -221,7 +221,7 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 
 func (r *rig) wantSummary(t *testing.T, parts ...string) {
 	t.Helper()
-	found := r.Findings()
+	found := r.Diagnoses()
 	for _, part := range parts {
 		if len(found) != 1 || !strings.Contains(found[0].Summary, part) {
 			t.Errorf("got %+v, want one finding with %q", found, part)
@@ -285,7 +285,7 @@ func TestHeavyTailsRaiseNoAlertInADay(t *testing.T) {
 				flows = append(flows, f.from(random.IntN(40)))
 			}
 			if r.run(1, flows...) != "." {
-				t.Fatalf("%d requests per step: %v in step %d", rate, r.Findings(), step)
+				t.Fatalf("%d requests per step: %v in step %d", rate, r.Diagnoses(), step)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"weir/internal/observe/pathgroup"
 )
 
-// Outcome is what became of a request. It is an alias, so that public signatures expose no internal type.
+// Outcome is what became of a request.
 type Outcome = uint8
 
 // The outcomes. Every request has exactly one.

@@ -52,7 +52,7 @@ func TestEarlierPayersFollowTheMonth(t *testing.T) {
 			t.Helper()
 			payer := usage.Payer("tenant=" + tenant)
 			id := usage.ID{Payer: usage.PayerID{Lo: payer.Digest()}}
-			if got := e.meter.Begin(id, &usage.Counts{Requests: 1}, scheme, func() usage.Payer { return payer }, "", nil); (got == id.Payer) != placed {
+			if got := e.meter.BeginWithPlan(id, &usage.Counts{Requests: 1}, scheme, func() usage.Payer { return payer }, usage.Plan{}, "", nil); (got == id.Payer) != placed {
 				t.Errorf("%v: %s has a place: %v", time.Now(), tenant, !placed)
 			}
 		}

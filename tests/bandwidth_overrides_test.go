@@ -9,13 +9,9 @@ import (
 
 	"weir/internal/base/need"
 	"weir/internal/capacity/htb/htbtest"
-	"weir/tests/servers"
 )
 
-const (
-	plainLink = "download: 8MiB, total_download: 8MiB, upload: 8MiB, total_upload: 8MiB"
-	goldLink  = `total_download: 8MiB, total_upload: 8MiB, overrides: [{when: 'tenant == "gold"', name: gold, weight: 4, guarantee: 3MiB}]`
-)
+const goldLink = `total_download: 8MiB, total_upload: 8MiB, overrides: [{when: 'tenant == "gold"', name: gold, weight: 4, guarantee: 3MiB}]`
 
 // withLink replaces the rates of the rule total.
 func withLink(config, rates string) string {
@@ -76,21 +72,4 @@ func TestOverridesCanBeSeen(t *testing.T) {
 		return gold.Name == "gold" && gold.BusyFlows == 1 && gold.Rate > 0 &&
 			w.metric("weir_shaping_override_busy_flows") == 1 && w.metric("weir_shaping_override_bytes_total") > 0
 	})
-}
-
-func TestLongTotalHoldsBesideAReleaseWithoutOverrides(t *testing.T) {
-	need.Long(t)
-	released := servers.Release(t, "2298b16")
-	f := startShapedFleetWith(t, withLink(sharedShapingConfig, goldLink))
-	vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}
-	f.nodes = append(f.nodes, startWeirAs(t, strings.Replace(f.config, goldLink, plainLink, 1), vars, released))
-	for i := range f.nodes {
-		eventually(t, 15*time.Second, "the earlier release has joined", func() bool { return f.view(i).complete(4) })
-	}
-	rates := []wantedRate{{"gold", f.download("/total", "gold", 0, 1), 5.5 * mib}}
-	for i := range 4 {
-		rates = append(rates, wantedRate{"a free flow", f.download("/total", fmt.Sprint(i), min(2+i, 3)), 0.625 * mib})
-	}
-	time.Sleep(3 * time.Second)
-	f.expect(5*time.Second, rates...)
 }

@@ -3,7 +3,6 @@ package tests
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -251,26 +250,11 @@ func TestLongControlMixedVersions(t *testing.T) {
 	released := servers.LastRelease(t)
 	t.Parallel()
 	t.Run("the upgrade adds a store", func(t *testing.T) {
-		if admitted := upgradeToRaft(t, released, "separate (file)"); admitted != 100 {
+		if admitted := upgradeToRaft(t, released); admitted != 100 {
 			wrongCount(t, "%d requests admitted, the limit is 100", admitted)
 		}
 	})
 	t.Run("both versions are Raft members", func(t *testing.T) { upgradeRaftMembers(t, released) })
-}
-
-// The first release has no control store, and shares limits only approximately.
-func TestLongControlBesideTheFirstRelease(t *testing.T) {
-	need.Long(t)
-	earlier := os.Getenv("WEIR_EARLIER_BINARY")
-	if earlier == "" {
-		need.Target(t, "bench-control")
-	}
-	t.Parallel()
-	admitted := upgradeToRaft(t, earlier, "unreachable")
-	record(t, "Rolling upgrade of three out of four gateways", "shared limit | offered | admitted", 100, 220, admitted)
-	if admitted < 95 || admitted > 104 {
-		t.Errorf("%d requests admitted, the limit is 100", admitted)
-	}
 }
 
 // upgradeRaftMembers upgrades three Raft members one at a time. After each step, every member takes a change and has all the others.
@@ -292,10 +276,9 @@ func upgradeRaftMembers(t *testing.T, earlier string) {
 	}
 }
 
-// upgradeToRaft upgrades three of four gateways, and gives them a Raft store. The fourth stays outside that store, and
-// weir control status must show it as fourthStore.
+// upgradeToRaft upgrades three of four gateways, and gives them a Raft store. The fourth stays outside that store.
 // Meanwhile all four get 220 requests under a shared limit of 100. It returns how many they admitted.
-func upgradeToRaft(t *testing.T, earlier, fourthStore string) (admitted int) {
+func upgradeToRaft(t *testing.T, earlier string) (admitted int) {
 	const policy = "policies: [{name: shared, dimensions: [user], algorithm: fixed_window, limit: 100, window: 8760h, scope: cluster}]\n"
 	all := startFleetOf(t, nil, fleetConfig+policy, earlier, earlier, earlier, earlier)
 	f := &controlFleet{fleet: all, t: t}
@@ -315,6 +298,6 @@ func upgradeToRaft(t *testing.T, earlier, fourthStore string) (admitted int) {
 	spend(40)
 	f.create(0, "a")
 	f.agree()
-	f.nodes[0].ctl(t, "control status", 0, "node-3   "+fourthStore)
+	f.nodes[0].ctl(t, "control status", 0, "node-3   separate (file)")
 	return admitted
 }

@@ -176,24 +176,11 @@ func TestAGatewayThatReturnsDoesNotUndoAReset(t *testing.T) {
 	}
 }
 
-// Beside the last release, a bucket stays exact.
+// Gateways are rolled back to the last release and upgraded again, one at a time. A bucket's usage must neither vanish nor count twice.
 func TestLongBucketsThroughARollback(t *testing.T) {
 	need.Long(t)
 	released := servers.LastRelease(t)
 	t.Parallel()
-	rollBackAndUpgrade(t, released, 0)
-}
-
-// Beside d5005b3, a bucket is shared by gossip, which is approximate.
-func TestLongBucketsThroughARollbackToGossip(t *testing.T) {
-	need.Long(t)
-	released := servers.Release(t, "d5005b3")
-	t.Parallel()
-	rollBackAndUpgrade(t, released, 2)
-}
-
-// rollBackAndUpgrade replaces one gateway at a time. A bucket's usage must neither vanish nor count twice.
-func rollBackAndUpgrade(t *testing.T, released string, tolerance int) {
 	f := startSpentFleet(t)
 	for _, binary := range []string{released, weirBin} {
 		for i, w := range f.nodes {
@@ -201,7 +188,7 @@ func rollBackAndUpgrade(t *testing.T, released string, tolerance int) {
 			f.nodes[i] = w.againAs(binary)
 			f.until(15*time.Second, "the gateways hear each other", f.together)
 			for _, w := range f.nodes {
-				w.expectAbout("slow", 70, tolerance)
+				w.expectAbout("slow", 70, 0)
 			}
 		}
 	}

@@ -74,7 +74,7 @@ events: {webhooks: [{name: billing, url: "http://@hook", types: [invoice.closed,
 
 func TestLongInvoiceThroughARollingUpgrade(t *testing.T) {
 	need.Long(t)
-	released := servers.Release(t, "1fe6e86")
+	released := servers.LastRelease(t)
 	awayFromMidnight()
 	config := strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", meteredPlans).Replace(fleetConfig)
 	f := startFleetOf(t, nil, config+"customers:\n"+plannedCustomer("acme", "plan: metered"), released, released)

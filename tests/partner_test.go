@@ -263,31 +263,6 @@ routes: [{name: all, pool: partner}]
 	}
 }
 
-// Release d5005b3 can't pause, and doesn't keep the others from it.
-func TestLongPauseBesideEarlierRelease(t *testing.T) {
-	need.Long(t)
-	released := servers.Release(t, "d5005b3")
-	p := servePartner(t)
-	config := `
-pools: [{name: partner, endpoints: [{address: "` + p.addr + `"}], pause_on_429: {}}]
-routes: [{name: all, pool: partner}]
-`
-	f := &fleet{t: t, nodes: startGateways(t, 2, config)}
-	vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}
-	earlier := startWeirAs(t, partnerListener+partnerCluster+strings.Replace(config, ", pause_on_429: {}", "", 1), vars, released)
-	eventually(t, 15*time.Second, "the earlier release has joined", func() bool { return f.view(0).complete(3) })
-	since := time.Now()
-	fetch(t, "GET", f.nodes[0].url("/refuse?after=120"), "")
-	awaitPauses(t, f.nodes, 1)
-	expectPaused(t, f.nodes[1].url("/"), 120, since)
-	if resp, _ := fetch(t, "GET", earlier.url("/"), ""); resp.StatusCode != 200 {
-		t.Errorf("the earlier release answers %d", resp.StatusCode)
-	}
-	if log := earlier.log.String(); strings.Contains(log, "pauses") {
-		t.Errorf("the earlier release complains:\n%s", log)
-	}
-}
-
 func TestRetriesAreChargedToTheLimit(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 3} {

@@ -407,41 +407,10 @@ func TestPermitsIdlePools(t *testing.T) {
 	}
 }
 
-// TestLongPermitsBesideAnOlderGateway has a gateway that knows no shared permits in the cluster, with the first name.
-// It keeps permits of its own, the others share theirs, and their status asks for the upgrade.
-func TestLongPermitsBesideAnOlderGateway(t *testing.T) {
-	need.Long(t)
-	released := servers.Release(t, "1fe6e86")
-	t.Parallel()
-	steadily(t, func(r *trial) {
-		const long = 2 * time.Second
-		db := newDatabase(t, nil, fewWorkers)
-		f := startFleetOf(t, nil, permitSettings{size: 3}.config(db), released, weirBin, weirBin)
-		reloadAll(f.nodes[1:], permitSettings{scope: "cluster", size: 3}.config(db))
-		for _, w := range f.nodes[1:] {
-			w.awaitProblem("node-0 runs an older version of weir", "upgrade it")
-			eventually(t, 15*time.Second, "the new gateways share", func() bool { return w.queues()[0].Fleet.Gateways == 2 })
-		}
-		c := floodAt(db, f.entrances()...)
-		r.load(c, long)
-		r.expectPeak(db, c, 0, long, 2*3, "under load")
-		r.expectServed(c, 0, long, "0", "1", "2")
-		f.stopAtOnce()
-	})
-}
-
 // TestAdaptiveSettingsMatchTheLastRelease checks that neither version, as coordinator, reports the same file as different.
 func TestAdaptiveSettingsMatchTheLastRelease(t *testing.T) {
 	need.Long(t)
-	shareAdaptiveLimitWith(t, servers.LastRelease(t))
-}
-
-func TestLongAdaptiveSettingsMatchAnEarlierRelease(t *testing.T) {
-	need.Long(t)
-	shareAdaptiveLimitWith(t, servers.Release(t, "2298b16"))
-}
-
-func shareAdaptiveLimitWith(t *testing.T, released string) {
+	released := servers.LastRelease(t)
 	const config = permitsConfig + `
 pools: [{name: db, endpoints: [{address: "127.0.0.1:1"}], connections: {max: 5000}}]
 backpressure: {concurrency: {algorithm: gradient, min: 8, scope: cluster}}

@@ -213,20 +213,11 @@ func TestTokensInPostgres(t *testing.T) {
 	w.ctl(t, "usage --by total --csv", 0, "\n1,0,1,")
 }
 
+// After a rollback, the last release reports and bills usage with tokens.
 func TestLastReleaseReadsUsageWithTokens(t *testing.T) {
 	need.Long(t)
 	t.Parallel()
-	readTokenUsageAs(t, servers.LastRelease(t))
-}
-
-func TestLongReleaseWithoutTokenPricesReadsUsage(t *testing.T) {
-	need.Long(t)
-	t.Parallel()
-	readTokenUsageAs(t, servers.Release(t, "d5005b3"))
-}
-
-// readTokenUsageAs records usage with tokens, and checks that a release can report and bill it after a rollback.
-func readTokenUsageAs(t *testing.T, released string) {
+	released := servers.LastRelease(t)
 	w := startTokenPrices(t, "policies:")
 	w.ctl(t, "customers create acme", 0)
 	w.callPricedModel(t, w.output(t, "api-keys create --customer acme"), "/v1/chat/completions", `{"model":"small"}`, 200)

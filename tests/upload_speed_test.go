@@ -62,7 +62,7 @@ routes: [{name: all, pool: files, body: 0}]
 	vars := map[string]string{"node": "a"}
 	var took [2]time.Duration
 	var uploads sync.WaitGroup
-	for i, w := range []*weir{startWeir(t, config, vars), startWeirAs(t, config, vars, servers.Release(t, "c18e349"))} {
+	for i, w := range []*weir{startWeir(t, config, vars), startWeirAs(t, config, vars, servers.LastRelease(t))} {
 		uploads.Go(func() {
 			began := time.Now()
 			if resp, _, err := tryFetch(client, "POST", w.url("/"), body); err != nil || resp.StatusCode != http.StatusOK {
@@ -72,7 +72,7 @@ routes: [{name: all, pool: files, body: 0}]
 		})
 	}
 	uploads.Wait()
-	t.Logf("the upload takes %v, and %v at c18e349", took[0], took[1])
+	t.Logf("the upload takes %v, and %v with the last release", took[0], took[1])
 	if took[0] > took[1]*105/100 {
 		t.Error("the upload is over 5 % slower")
 	}

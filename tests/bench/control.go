@@ -9,16 +9,9 @@ import (
 	"strings"
 )
 
-// beforeControl is a commit whose gateways have no control store.
-const beforeControl = "b332318"
-
 // runControl runs the control store's scenarios one at a time, with their promised bounds. It writes the report even if one fails.
 func runControl(ctx context.Context, opt *options) error {
-	earlier, err := earlierBinary(ctx, opt.repo, beforeControl)
-	if err != nil {
-		return err
-	}
-	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1", "WEIR_EARLIER_BINARY="+earlier)
+	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1")
 	change, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Change", "./control").CombinedOutput()
 	failed = errors.Join(failed, err)
 

@@ -24,7 +24,6 @@ func (l *Limiter) Credit(k Key, n int64, now mono.Time) {
 	if e == nil || s.seats {
 		return
 	}
-	s.touchLocked(e)
 	if c := s.cell(&e.bucket); c != nil {
 		c.advance(now)
 		spent := min(c.used, c.of.size-c.left(now))

@@ -123,7 +123,7 @@ func FuzzOperations(f *testing.F) {
 			return s
 		}
 		now := mono.Time(1000)
-		l := newSpec(t, spec(0), Options{MaxBytes: MinMaxBytes, Track: true, Budget: NewBudget(1 << 20)})
+		l := newSpec(t, spec(0), Options{MaxBytes: MinMaxBytes, Budget: NewBudget(1 << 20)})
 		shrink(l, tableBytes(1)+800)
 		s := &l.shards[0]
 		var open []*Charge
@@ -164,16 +164,10 @@ func FuzzOperations(f *testing.F) {
 				}
 			case 10:
 				l.Reset(k, now)
-				l.Restore(k, int64(x), int64(op), now)
 			case 11:
 				if x < 4 {
 					l.Retire()
 				}
-				l.Changed(func(_ Key, _, used int64) {
-					if used < 0 {
-						t.Fatal("negative use")
-					}
-				})
 			}
 			checkTable(t, s)
 			checkRings(t, s)

@@ -82,8 +82,7 @@
 // # Fixed window, quota, concurrency
 //
 // A window admits at most N units, so an interval that straddles two may see 2·N. Windows last Per, counted from 1970, or follow a
-// [Calendar]. The wall clock is read once at startup, so setting it moves no window. [Limiter.Changed] and [Limiter.Restore] carry
-// a quota across restarts.
+// [Calendar]. The wall clock is read once at startup, so setting it moves no window.
 //
 // Concurrency allows N units at once, which a [Charge] releases when it is settled. Retry is Unknown; [Limiter.Await] signals when
 // to try again.

@@ -28,9 +28,8 @@ type Options struct {
 	MaxBytes int64
 	Budget   *Budget // limits several limiters together; may be nil
 	Epoch    int64   // Unix time of mono.Time(0) in nanoseconds; windows are aligned to it
-	Track    bool    // enables Changed, for quotas and fixed windows
 	// Fleet shares the limit with other nodes; nil keeps it local. Buckets and windows follow the demand, within [Limiter.Excess].
-	// With Concurrency or Track, nodes exchange nothing: each of n enforces 1/n of the limit, rounded up, and a node that joins
+	// With Concurrency, nodes exchange nothing: each of n enforces 1/n of the limit, rounded up, and a node that joins
 	// starts with all of its part. For exact shared counts, use a [CountTable].
 	Fleet *Fleet
 	Share uint64 // identifies the limit within the fleet; the same on every node
@@ -93,9 +92,8 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 	l.shift = uint8(64 - bits.TrailingZeros(uint(n)))
 	l.spec.Store(&s)
 	l.max.Store(o.MaxBytes)
-	tracked := o.Track && (s.Algorithm == FixedWindow || s.Algorithm == Quota)
 	l.fleet = o.Fleet
-	l.split = o.Fleet != nil && (tracked || s.Algorithm == Concurrency)
+	l.split = o.Fleet != nil && s.Algorithm == Concurrency
 	l.share.Store(o.Share)
 	m, limit := l.meter(s), shardLimit(o.MaxBytes, n)
 	for i := range l.shards {
@@ -103,7 +101,6 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 		s.owner, s.limit, s.budget, s.unknown = l, limit, o.Budget, m.fresh()
 		s.setMeter(m)
 		s.seats = l.Spec().Algorithm == Concurrency
-		s.tracked = tracked
 		s.rings.grow = s.roomFor
 	}
 	return l, nil
@@ -372,14 +369,9 @@ func (l *Limiter) reset(k Key, now mono.Time) bool {
 		return c.restart(now)
 	}
 	s.drop(&s.rings, &e.bucket)
-	last := e.last
 	e.bucket = s.fresh()
 	s.gen++ // what k has in flight is forgotten too; others' of the shard cannot be told from it
 	s.forward(&s.rings, &e.bucket, now)
-	if s.tracked {
-		e.last = last
-		s.touchLocked(e)
-	}
 	return true
 }
 
@@ -401,22 +393,6 @@ func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
 	return e.allowed, e.refused, true
 }
 
-// Changed calls each for every key that changed since the last call; it needs Options.Track. A quota's window number is its start
-// in Unix seconds. The overflow bucket is not reported. each runs without a lock and may use the limiter. Shards with changes are
-// scanned, at about 5 ns per bucket.
-func (l *Limiter) Changed(each func(k Key, window, used int64)) {
-	var list []entry
-	for i := range l.shards {
-		s := &l.shards[i]
-		s.mu.Lock()
-		list = s.changedLocked(list[:0])
-		s.mu.Unlock()
-		for j := range list {
-			each(list[j].key, list[j].x, int64(list[j].y))
-		}
-	}
-}
-
 // Spent returns what k has spent of its current fixed window or quota through this node.
 func (l *Limiter) Spent(k Key, now mono.Time) int64 {
 	if l.count != nil {
@@ -435,41 +411,6 @@ func (l *Limiter) Spent(k Key, now mono.Time) int64 {
 	}
 	_, used := w.at(&e.bucket, now)
 	return used
-}
-
-// Restore loads usage that Changed reported earlier. It ignores other windows than the current one, and never lowers usage. It
-// returns false if there is no room, as in any limiter of a CountTable.
-func (l *Limiter) Restore(k Key, window, used int64, now mono.Time) bool {
-	if l.count != nil {
-		return false
-	}
-	s, h := l.shard(k)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	w := s.windows()
-	if w == nil || window != w.periods.at(now).id || used <= 0 {
-		return true
-	}
-	e := s.findLocked(k, h)
-	if e == nil {
-		if e = s.insertLocked(k, h, now); e == nil {
-			return false
-		}
-	}
-	if e.last == hot {
-		c := s.cells.get(int(e.x))
-		c.used = max(c.used, float64(used))
-		c.draw(now)
-		return true
-	}
-	if e.x > window { // k has been here at a later now
-		return true
-	}
-	if e.x != window {
-		e.x, e.y = window, 0
-	}
-	e.y = max(e.y, uint64(used))
-	return true
 }
 
 func checkUnits(n int64) {

@@ -11,7 +11,7 @@ const coverTries = 256
 
 // coveredSlotLocked returns the slot of an entry that owes no more than the overflow bucket, or -1.
 func (s *shard) coveredSlotLocked(now mono.Time) int {
-	if s.seats || s.tracked || s.idle(&s.unknown, now) { // Permits and saved counts must stay with their key.
+	if s.seats || s.idle(&s.unknown, now) { // Permits must stay with their key.
 		return -1
 	}
 	if !s.decide(&s.rings, &s.unknown, 1, now).OK { // The new key will be refused, and the exhausted ones must outlast a restart.

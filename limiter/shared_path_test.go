@@ -118,7 +118,6 @@ func sharedStress(t *testing.T, s Spec) {
 				}
 			case 11:
 				l.Reset(simKey(1), now)
-				l.Changed(func(Key, int64, int64) {})
 				l.Stats()
 				l.Excess()
 				f.Stats()

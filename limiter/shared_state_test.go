@@ -9,7 +9,7 @@ import (
 
 var sharedQuota = Spec{Algorithm: Quota, Rate: Rate{N: 300}, Calendar: Calendar{Period: "hour"}}
 
-// With Concurrency or Track, each node enforces a fixed part of the limit, which follows the fleet's size.
+// With Concurrency, each node enforces a fixed part of the limit, which follows the fleet's size.
 func TestSharedFixedParts(t *testing.T) {
 	for _, tc := range []struct {
 		spec              Spec
@@ -17,9 +17,8 @@ func TestSharedFixedParts(t *testing.T) {
 	}{
 		{spec: Spec{Algorithm: Concurrency, Rate: Rate{N: 10}}, third: 4, half: 5, over: 2},
 		{spec: Spec{Algorithm: Concurrency, Rate: Rate{N: 1}}, third: 1, half: 1, over: 2},
-		{spec: sharedQuota, third: 100, half: 150},
 	} {
-		c, k := newCrew(t, 3, tc.spec, Options{Track: true}), simKey(1)
+		c, k := newCrew(t, 3, tc.spec, Options{}), simKey(1)
 		for i, l := range c.limiters {
 			if !l.Take(k, tc.third, 0).OK || l.Take(k, 1, 0).OK {
 				t.Errorf("%v: node %d does not grant exactly %d", tc.spec, i, tc.third)
@@ -29,11 +28,6 @@ func TestSharedFixedParts(t *testing.T) {
 		l, now := c.limiters[0], mono.Time(time.Second)
 		if bound, _ := l.Excess(); bound != float64(tc.over) {
 			t.Errorf("%v: the bound is %v, want %d", tc.spec, bound, tc.over)
-		}
-		var saved int64
-		l.Changed(func(_ Key, _, used int64) { saved = used })
-		if tc.spec.Algorithm == Quota && saved != tc.third {
-			t.Errorf("Changed reports %d units, want %d", saved, tc.third)
 		}
 		c.fleets[0].Leave(now)
 		c.fleets[0].Members([]uint64{nodeID(1)}, []uint64{nodeID(2)}, now)

@@ -53,9 +53,7 @@ type shard struct {
 	unknown bucket
 	full    bucket // scratch space for a full bucket
 
-	tracked bool
-	changed int    // tracked: how many entries changed since the last Changed; those have last set to 1
-	gen     uint32 // goes up when the meter's marks change their meaning
+	gen uint32 // goes up when the meter's marks change their meaning
 
 	evictions, overflow uint64
 
@@ -112,16 +110,11 @@ func (s *shard) idleSlotLocked(now mono.Time) int {
 	for range min(reclaim, s.used) {
 		slot := s.hand
 		s.hand = (slot + 1) % s.used
-		if e := s.at(slot); s.meterOf(e).idle(&e.bucket, now) && !s.untoldLocked(e, now) {
+		if e := s.at(slot); s.meterOf(e).idle(&e.bucket, now) {
 			return slot
 		}
 	}
 	return -1
-}
-
-// untoldLocked reports whether e has given back what it spent in the window in progress, and Changed has yet to say so.
-func (s *shard) untoldLocked(e *entry, now mono.Time) bool {
-	return s.tracked && e.last != 0 && e.x >= s.windows().periods.at(now).id
 }
 
 // roomFor takes so many bytes more for the shard, if they are to be had.
@@ -149,9 +142,6 @@ func (s *shard) insertLocked(k Key, h uint64, now mono.Time) *entry {
 		return nil
 	case slot < s.used:
 		s.unlinkLocked(slot)
-		if s.tracked && s.at(slot).last != 0 { // its window is over
-			s.changed--
-		}
 		if s.tierOf(s.at(slot)) == nil { // the marks of a tier never fit the limiter's own meter
 			s.inherit(&s.unknown, &s.at(slot).bucket)
 		}
@@ -293,7 +283,6 @@ func (s *shard) takeAlone(m meter, e *entry, k Key, h uint64, n int64, now mono.
 		if e != nil {
 			b = &e.bucket
 			e.count(&e.allowed)
-			s.touchLocked(e)
 		} else {
 			shared = true
 			s.overflow++
@@ -318,14 +307,6 @@ func (e *entry) count(n *uint32) {
 	}
 }
 
-// touchLocked notes that the state of e has changed, if somebody wants to know.
-func (s *shard) touchLocked(e *entry) {
-	if s.tracked && e.last == 0 {
-		e.last = 1
-		s.changed++
-	}
-}
-
 // windows returns the meter of fixed windows or a quota, or nil.
 func (s *shard) windows() *windows {
 	switch m := s.meter.(type) {
@@ -336,18 +317,6 @@ func (s *shard) windows() *windows {
 		return w
 	}
 	return nil
-}
-
-// changedLocked appends the entries that changed to list, as Changed reports them.
-func (s *shard) changedLocked(list []entry) []entry {
-	for slot := 0; s.changed > 0; slot++ {
-		if e := s.at(slot); e.last != 0 {
-			e.last = 0
-			s.changed--
-			list = append(list, *e)
-		}
-	}
-	return list
 }
 
 // stands is peek, except that Left and Reset describe the bucket with nothing spent.
@@ -408,7 +377,6 @@ func (s *shard) give(k Key, h uint64, n int64, sp *spending, undo bool, now mono
 		if undo && e.allowed > 0 && e.allowed < math.MaxUint32 {
 			e.allowed--
 		}
-		s.touchLocked(e)
 	}
 	if void {
 		s.gen++
@@ -429,7 +397,6 @@ func (s *shard) debit(k Key, h uint64, tier *Tier, n int64, shared bool, now mon
 			e = s.insertLocked(k, h, now)
 		}
 		if e != nil {
-			s.touchLocked(e)
 			t := s.tierOf(e)
 			if m, ok := s.meterUnder(t).(*shares); ok {
 				return spending{mark: s.debitShared(m, e, n, now), tier: t, gen: s.gen}
@@ -486,7 +453,6 @@ func (s *shard) change(m meter, now mono.Time) {
 		} else {
 			to.convert(&s.rings, from, &e.bucket, now)
 		}
-		s.touchLocked(e)
 	}
 	m.convert(&s.rings, s.meter, &s.unknown, now)
 	if old, ok := s.meter.(*sliding); ok && old.parts != m.(*sliding).parts {

@@ -90,7 +90,6 @@ func (g *Registry) installCounts(s *Set) {
 		}
 		if isQuota {
 			g.Quotas.Retain(id, min(2*p.length(), maxRetention))
-			g.Quotas.SaveUnits(id, v.spec.Calendar)
 		}
 		c.Install(v.spec, use, now)
 		if !c.isInstalled {

@@ -194,7 +194,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	if s.lean != nil {
 		s.lean.store = s.store
 	}
-	g.Quotas.Install(nil)
+	g.Quotas.Activate()
 	s.memory = int64(s.conf.Budgets().Limiter) // It follows the memory limit, which may be new.
 	g.budget.Set(s.tableBytes())
 	s.reserveForCustomers()

@@ -33,14 +33,6 @@ const (
 	readAtOnce   = 128 // counts between two chances for requests to run
 )
 
-// countStore is a Store that can keep an escrow.Node's counts. *store.Store is one, and recordStore makes one of any other.
-type countStore interface {
-	SaveCounts(counts []store.Count, notes map[string][]byte) error
-	LoadCounts(after int64, each func(*store.Count) error) error
-	LoadNote(name string, read func([]byte) error) error
-	ExpireCounts(from, to int64) error
-}
-
 // Former is a quota as older versions saved it: the gateway's own part, in records of store.Record.
 type Former struct {
 	Identity string
@@ -53,8 +45,7 @@ type ledger struct {
 	node *escrow.Node
 
 	mu            sync.Mutex
-	retention     map[uint64]time.Duration    // by table: how long a period's counts stay on disk after its end
-	calendars     map[uint64]limiter.Calendar // by table, for those that are quotas
+	retention     map[uint64]time.Duration // by table: how long a period's counts stay on disk after its end
 	origin        fileOrigin
 	originUnsaved bool
 }
@@ -74,7 +65,6 @@ type countID struct {
 
 // countWriter is the part of a writer that keeps the node's counts. Only the writer's goroutine uses it.
 type countWriter struct {
-	store       countStore // nil until the counts are restored
 	pending     map[countID][]byte
 	notes       map[string][]byte
 	batch       int // counts in the last save
@@ -150,15 +140,9 @@ func (w *writer) restore(formers []Former) error {
 			w.log.Error("some usage counters could not be restored: raise node.limiter_memory and restart", "without_room", lost)
 		}
 	}()
-	s, ok := w.store.(countStore)
-	if !ok {
-		records := &recordStore{Store: w.store}
-		w.store = records
-		s = records
-	}
 	skipped := w.store.Skipped()
 	if !w.restored.Load() {
-		if err := w.restoreCounts(s, &lost); err != nil {
+		if err := w.restoreCounts(&lost); err != nil {
 			return err
 		}
 	}
@@ -184,17 +168,17 @@ func (w *writer) restore(formers []Former) error {
 	return nil
 }
 
-func (w *writer) restoreCounts(s countStore, lost *int) error {
+func (w *writer) restoreCounts(lost *int) error {
 	node, now := w.ledger.node, w.now()
 	node.SetSaving(true)
 	err := cmp.Or(
-		s.LoadNote(originNote, w.ledger.restoreOrigin),
-		s.LoadNote(rosterNote, func(state []byte) error { return node.RestoreState(state, now) }),
+		w.store.LoadNote(originNote, w.ledger.restoreOrigin),
+		w.store.LoadNote(rosterNote, func(state []byte) error { return node.RestoreState(state, now) }),
 	)
 	if err != nil {
 		return err
 	}
-	err = s.LoadCounts(int64(now.Add(-escrow.Grace)), func(c *store.Count) error {
+	err = w.store.LoadCounts(int64(now.Add(-escrow.Grace)), func(c *store.Count) error {
 		saved := escrow.Saved{Table: c.Table, Key: escrow.Key(keyOf(c.Key)), Until: escrow.Time(c.Until), Lines: c.Lines}
 		ok, err := node.Restore(&saved, now)
 		if !ok {
@@ -203,7 +187,7 @@ func (w *writer) restoreCounts(s countStore, lost *int) error {
 		return err
 	})
 	if err == nil {
-		w.kept = countWriter{store: s, pending: map[countID][]byte{}, notes: map[string][]byte{}}
+		w.kept = countWriter{pending: map[countID][]byte{}, notes: map[string][]byte{}}
 	}
 	return err
 }
@@ -233,11 +217,10 @@ func bytesOf(k limiter.Key) (b [16]byte) {
 // saveCounts writes what has changed in the node. After a failure it stays pending for the next call.
 func (w *writer) saveCounts() error {
 	c := &w.kept
-	if c.store == nil {
+	if !w.restored.Load() {
 		return nil
 	}
-	_, isFile := c.store.(*store.Store)
-	mayFold := isFile && c.batch > foldedBatch
+	mayFold := c.batch > foldedBatch
 	c.batch = len(c.pending)
 
 	var err error
@@ -262,7 +245,6 @@ func (w *writer) saveCounts() error {
 func (w *writer) addPending(changes []escrow.Saved) {
 	c := &w.kept
 	c.batch += len(changes)
-	w.noteUnits(changes)
 	if len(c.pending) == 0 && len(changes) > 0 {
 		c.pending = make(map[countID][]byte, len(changes))
 	}
@@ -287,7 +269,7 @@ func (w *writer) writePending() error {
 		})
 	}
 	l.mu.Unlock()
-	if err := w.disk(func() error { return c.store.SaveCounts(batch, c.notes) }); err != nil {
+	if err := w.disk(func() error { return w.store.SaveCounts(batch, c.notes) }); err != nil {
 		return err
 	}
 	c.pending = map[countID][]byte{}
@@ -299,11 +281,11 @@ func (w *writer) writePending() error {
 // expireCounts deletes the counts that have expired since the start. Earlier ones go with the hourly cleanup, which checks the clock.
 func (w *writer) expireCounts(now mono.Time) {
 	c := &w.kept
-	if c.store == nil || !w.active.Load() || now.Sub(c.expiredAt) < expireCountsEvery {
+	if !w.restored.Load() || !w.active.Load() || now.Sub(c.expiredAt) < expireCountsEvery {
 		return
 	}
 	c.expiredAt = now
-	if err := w.disk(func() error { return c.store.ExpireCounts(w.epoch, w.epoch+int64(now)) }); err != nil {
+	if err := w.disk(func() error { return w.store.ExpireCounts(w.epoch, w.epoch+int64(now)) }); err != nil {
 		w.log.Warn("cannot delete old quota periods from disk", "error", err)
 	}
 }
@@ -314,10 +296,10 @@ func (w *writer) expireEarlier(now time.Time) (err error) {
 		_, err = w.store.Expire(identity.(string), now.Add(-keepFormerFor).Unix())
 		return err == nil
 	})
-	if err != nil || w.kept.store == nil {
+	if err != nil || !w.restored.Load() {
 		return err
 	}
-	return w.kept.store.ExpireCounts(0, w.epoch)
+	return w.store.ExpireCounts(0, w.epoch)
 }
 
 // Trouble says why counts are not being saved, or returns "".

@@ -47,7 +47,7 @@ func TestCountsWaitForAFullDisk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			k.Install(nil)
+			k.Activate()
 			return k, node.Table(1, request.Now)
 		}
 		k, table := start()

@@ -1,7 +1,6 @@
 // Package quota keeps what quotas have counted across reloads and restarts.
 //
-// A gateway has a [Keeper] save its escrow.Node, with [Keeper.Keep] and [Keeper.Restore]. [Keeper.Load] and [Quota] do the same for
-// limiters with Options.Track, in the records that older versions wrote.
+// A gateway has a [Keeper] save its escrow.Node, with [Keeper.Keep] and [Keeper.Restore].
 //
 // One goroutine does all disk I/O, so a slow or hung disk never delays a request. It writes about ten times a second, which bounds
 // what a crash forgets. Counts that can't be written stay in memory and are retried. See ADR 011.
@@ -22,12 +21,11 @@ import (
 // hungAfter is how long one disk operation may take before reloads stop waiting for the disk.
 const hungAfter = 5 * time.Second
 
-// Keeper connects the quotas in force with a [Store]. Without an open store it keeps nothing. It is safe for concurrent use.
+// Keeper connects a node's counts with a [Store]. Without an open store it keeps nothing. It is safe for concurrent use.
 type Keeper struct {
 	log    *slog.Logger
 	budget *limiter.Budget
 	epoch  int64
-	counts counts
 	ledger ledger
 	writer atomic.Pointer[writer] // the latest, which may have ended
 	hung   bool                   // Watch has logged that the disk hangs
@@ -35,13 +33,13 @@ type Keeper struct {
 
 // New returns a keeper for limiters that use budget and epoch (see [limiter.Options]).
 func New(log *slog.Logger, budget *limiter.Budget, epoch int64) *Keeper {
-	return &Keeper{log: log, budget: budget, epoch: epoch, counts: counts{held: map[string]*holding{}, pending: pending{}}}
+	return &Keeper{log: log, budget: budget, epoch: epoch}
 }
 
-// Open opens a store, which is written from the next Install on. It fails if open does, or if ctx ends first. A store that opens
+// Open opens a store, which is written from the next Activate on. It fails if open does, or if ctx ends first. A store that opens
 // too late is closed again.
 func (k *Keeper) Open(ctx context.Context, open func() (Store, error)) error {
-	w := &writer{log: k.log, epoch: k.epoch, counts: &k.counts, ledger: &k.ledger, loads: make(chan *loading), done: make(chan struct{})}
+	w := &writer{log: k.log, epoch: k.epoch, ledger: &k.ledger, loads: make(chan *loading), done: make(chan struct{})}
 	w.trouble.Store("")
 	w.life, w.stop = context.WithCancel(context.Background())
 	w.saved.Store(int64(mono.Now()))
@@ -90,43 +88,6 @@ func (k *Keeper) working() *writer {
 	return nil
 }
 
-// Load restores the counts of those quotas that are not in memory yet, and sets the budget to memory bytes for them. It fails if
-// the disk does, or if ctx ends first. Call undo if the quotas are not installed after all.
-func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo func(), err error) {
-	w, c := k.working(), &k.counts
-	if w == nil {
-		return func() {}, nil
-	}
-	l := &loading{done: make(chan error, 1)}
-	c.mu.Lock()
-	for _, q := range quotas {
-		if h := c.held[q.Identity]; h != nil {
-			h.hold(q) // it must not be released before Install
-		} else {
-			l.quotas = append(l.quotas, q)
-		}
-	}
-	c.mu.Unlock()
-	if len(l.quotas) == 0 {
-		return func() {}, nil
-	}
-	l.read = func() error { return w.load(l) }
-	before := k.budget.Most()
-	k.budget.Set(memory)
-	undo = func() {
-		l.cancelled.Store(true)
-		for _, q := range l.quotas {
-			q.Limiter.Retire()
-		}
-		k.budget.Set(before)
-	}
-	if err := w.submit(ctx, l); err != nil {
-		undo()
-		return func() {}, fmt.Errorf("reading saved usage counters: %w", err)
-	}
-	return undo, nil
-}
-
 // submit hands l to the writer's goroutine and waits for the result.
 func (w *writer) submit(ctx context.Context, l *loading) error {
 	if w.busyFor(mono.Now()) > hungAfter {
@@ -147,37 +108,11 @@ func (w *writer) submit(ctx context.Context, l *loading) error {
 	}
 }
 
-// Install makes quotas the ones in force. If one was removed earlier and requests still use it, Install replaces its Limiter with
-// theirs, so that what they settle counts.
-func (k *Keeper) Install(quotas []*Quota) {
-	w, c := k.working(), &k.counts
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	stays := map[string]bool{}
-	for _, q := range quotas {
-		h := c.held[q.Identity]
-		if h == nil {
-			h = &holding{limiter: q.Limiter}
-			c.held[q.Identity] = h
-		}
-		q.Limiter, stays[q.Identity] = h.limiter, true
-		h.hold(q)
-	}
-	for _, q := range c.inForce {
-		if w == nil && !stays[q.Identity] {
-			delete(c.held, q.Identity)
-		}
-	}
-	if c.inForce = quotas; w != nil {
+// Activate starts writing to the open store, if there is one. Call it when a configuration becomes active.
+func (k *Keeper) Activate() {
+	if w := k.working(); w != nil {
 		w.active.Store(true)
 	}
-}
-
-// Holds reports whether k still needs the limiter of that identity. If so, k retires it once no request uses it.
-func (k *Keeper) Holds(identity string) bool {
-	k.counts.mu.Lock()
-	defer k.counts.mu.Unlock()
-	return k.counts.held[identity] != nil
 }
 
 // Watch logs when the disk hangs and when it recovers, which the blocked writer can't. Call it regularly, from one goroutine.

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"runtime"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 	"weir/store"
 )
@@ -27,15 +29,21 @@ type fakeStore struct {
 	mu      sync.Mutex
 	gate    chan struct{}
 	err     error
-	only    string // what err is for; empty: everything
-	disk    map[string]map[[16]byte]store.Record
+	disk    map[[16]byte]store.Count // by key
+	notes   map[string][]byte
 	entered chan string // calls, as they begin
 	expired map[string]int64
+	kept    []string // policies of the last Retain
 	closed  bool
 }
 
 func newFakeStore() *fakeStore {
-	return &fakeStore{disk: map[string]map[[16]byte]store.Record{}, expired: map[string]int64{}, entered: make(chan string, 1000)}
+	return &fakeStore{
+		disk:    map[[16]byte]store.Count{},
+		notes:   map[string][]byte{},
+		expired: map[string]int64{},
+		entered: make(chan string, 1000),
+	}
 }
 
 // set makes the disk hang until hang is closed (nil: not at all), and then fail.
@@ -55,42 +63,61 @@ func (s *fakeStore) enter(what string) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.only != "" && s.only != what {
-		return nil
-	}
 	return s.err
 }
 
-func (s *fakeStore) Load(policy string, each func(store.Record)) error {
-	if err := s.enter("load"); err != nil {
-		return err
-	}
-	for _, r := range s.disk[policy] {
-		each(r)
+func (s *fakeStore) Load(string, func(store.Record)) error { return s.enter("load") }
+
+func (s *fakeStore) LoadNote(name string, read func([]byte) error) error {
+	if note, ok := s.notes[name]; ok {
+		return read(note)
 	}
 	return nil
 }
 
-func (s *fakeStore) Save(batch []store.Change) error {
+func (s *fakeStore) LoadCounts(_ int64, each func(*store.Count) error) error {
+	for _, c := range s.disk {
+		if err := each(&c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *fakeStore) SaveCounts(counts []store.Count, notes map[string][]byte) error {
 	if err := s.enter("save"); err != nil {
 		return err
 	}
-	for _, c := range batch {
-		if s.disk[c.Policy] == nil {
-			s.disk[c.Policy] = map[[16]byte]store.Record{}
-		}
-		s.disk[c.Policy][c.Key] = c.Record
+	for _, c := range counts {
+		s.disk[c.Key] = c
 	}
+	maps.Copy(s.notes, notes)
 	return nil
+}
+
+func (s *fakeStore) Retain(policies []string) error {
+	s.kept = policies
+	return s.enter("retain")
+}
+
+func (s *fakeStore) ExpireCounts(int64, int64) error { return s.enter("expire") }
+func (s *fakeStore) Renew() (bool, error)            { return false, nil }
+
+// used returns what a gateway that starts with this store finds of a key.
+func (s *fakeStore) used(t *testing.T, key uint64) int64 {
+	t.Helper()
+	g := newGateway(t, "")
+	w := &writer{log: g.log, epoch: g.epoch, ledger: &g.ledger, store: s}
+	mustDo(t, w.restore(nil))
+	return g.table.Peek(g.request(key, 0)).Used
 }
 
 func (s *fakeStore) Expire(policy string, before int64) (int, error) {
 	s.expired[policy] = before
 	return 0, s.enter("expire")
 }
-func (s *fakeStore) Retain([]string) error { return s.enter("retain") }
-func (s *fakeStore) Skipped() int64        { return 0 }
-func (s *fakeStore) Close() error          { s.enter("close"); s.closed = true; return nil }
+func (s *fakeStore) Skipped() int64 { return 0 }
+func (s *fakeStore) Close() error   { s.enter("close"); s.closed = true; return nil }
 
 func (s *fakeStore) await(t *testing.T, what string) {
 	t.Helper()
@@ -106,35 +133,33 @@ func (s *fakeStore) await(t *testing.T, what string) {
 	}
 }
 
-// gateway uses a keeper as the policies do. A configuration is a list of names, each a quota of 10 a month.
+// gateway uses a keeper as the policies do. A configuration is a list of quotas, each with records of an older version.
 type gateway struct {
 	*Keeper
-	quotas []*Quota
+	table *escrow.Table
 }
 
 func newGateway(t *testing.T, names string) *gateway {
-	g := &gateway{Keeper: New(slog.New(slog.DiscardHandler), limiter.NewBudget(64<<20), mono.Time(0).Wall().UnixNano())}
+	budget := limiter.NewBudget(64 << 20)
+	g := &gateway{Keeper: New(slog.New(slog.DiscardHandler), budget, int64(time.Hour)-int64(mono.Now()))}
+	node := escrow.NewNode(1, budget.ForCounts())
+	g.Keep(node)
+	g.table = node.Table(1, g.request(0, 0).Now)
 	mustDo(t, renew(t, g, names, time.Minute))
 	return g
 }
 
-func (g *gateway) compile(t *testing.T, names string) (quotas []*Quota) {
-	month := limiter.Calendar{Period: "month", Location: time.UTC}
-	for _, name := range strings.Fields(names) {
-		l, err := limiter.New(name, limiter.Spec{Algorithm: limiter.Quota, Rate: limiter.Rate{N: 10, Burst: 10}, Calendar: month},
-			limiter.Options{Budget: g.budget, Epoch: g.epoch, Track: true})
-		mustDo(t, err)
-		quotas = append(quotas, &Quota{name, l, month})
+func formersOf(names string) (formers []Former) {
+	for name := range strings.FieldsSeq(names) {
+		formers = append(formers, Former{Identity: name})
 	}
-	return quotas
+	return formers
 }
 
 func renew(t *testing.T, g *gateway, names string, d time.Duration) error {
-	quotas := g.compile(t, names)
-	_, err := g.Load(within(t, d), quotas, 64<<20)
+	_, err := g.Restore(within(t, d), formersOf(names), 128<<20)
 	if err == nil {
-		g.Install(quotas)
-		g.quotas = quotas
+		g.Activate()
 	}
 	return err
 }
@@ -146,25 +171,18 @@ func keeping(t *testing.T, s *fakeStore, names string) *gateway {
 	return g
 }
 
-var key = limiter.Key{Hi: 1, Lo: 2}
-
-func askTimes(g *gateway, n int64) {
-	for _, q := range g.quotas {
-		q.Limiter.Take(key, n, mono.Now())
+// request asks for units of a key, in a quota of 100 a day.
+func (g *gateway) request(key uint64, units int64) *escrow.Request {
+	return &escrow.Request{
+		Key:   escrow.Key{Hi: 1, Lo: key},
+		Units: units,
+		Limit: 100,
+		Now:   escrow.Time(g.epoch + int64(mono.Now())),
+		Until: escrow.Time(24 * time.Hour),
 	}
 }
 
-func (g *gateway) left(i int) int64 { return g.quotas[i].Limiter.Peek(key, 0, mono.Now()).Left }
-
-// letGo waits until the keeper has released the removed quotas.
-func letGo(t *testing.T, g *gateway) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); g.Holds([]string{"q", "r"}[len(g.quotas)]); time.Sleep(20 * time.Millisecond) {
-		if runtime.GC(); time.Now().After(end) {
-			t.Fatal("an unused limiter is kept")
-		}
-	}
-}
+func askTimes(g *gateway, n int64) { g.table.Take(g.request(1, n), new(escrow.Result)) }
 
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -199,14 +217,14 @@ func hungDisk(t *testing.T) {
 	askTimes(g, 3)
 	s.await(t, "save")
 	quick(t, "a request", func() { askTimes(g, 1) })
-	used := g.budget.Used()
+	g.budget.Set(64 << 20)
 	quick(t, "a new quota", func() {
 		if err := renew(t, g, "q r", 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), "has not responded") {
 			t.Errorf("a new quota: %v", err)
 		}
 	})
-	if g.budget.Used() != used {
-		t.Errorf("a reload that failed keeps %d bytes", g.budget.Used()-used)
+	if most := g.budget.Most(); most != 64<<20 {
+		t.Errorf("a reload that failed leaves a budget of %d bytes, want 64 MiB", most)
 	}
 	quick(t, "other reloads", func() {
 		mustDo(t, renew(t, g, "", time.Minute))
@@ -220,15 +238,8 @@ func hungDisk(t *testing.T) {
 	if err := g.Close(within(t, 10*time.Second)); err != nil || !s.closed {
 		t.Errorf("when it answers again: %v", err)
 	}
-	for _, records := range s.disk {
-		for _, r := range records {
-			if r.Used != 4 {
-				t.Errorf("%d on disk, want 4", r.Used)
-			}
-		}
-	}
-	if len(s.disk) != 1 {
-		t.Errorf("%d policies on disk", len(s.disk))
+	if got := s.used(t, 1); got != 4 {
+		t.Errorf("%d on disk, want 4", got)
 	}
 }
 
@@ -259,78 +270,32 @@ func hungDiskFailsAtOnce(t *testing.T) {
 	}
 }
 
-// TestQuotaGoesAndReturns: a policy that is removed and added again forgets nothing, whether or not the disk takes it meanwhile.
-func TestQuotaGoesAndReturns(t *testing.T) {
-	for name, broken := range map[string]error{"fine": nil, "full": errors.New("no space left on device")} {
-		s := newFakeStore()
-		s.only = "save"
-		g := keeping(t, s, "q")
-		askTimes(g, 2)
-		s.await(t, "save")
-		s.set(nil, broken)
-		askTimes(g, 2)
-		for i := 0; broken != nil && i < 2; i++ {
-			s.await(t, "save") // it is tried again, though nothing has changed since
-		}
-		for i := range 4 {
-			mustDo(t, renew(t, g, "", time.Minute))
-			if i >= 2 {
-				letGo(t, g) // else it gets the limiter that it had
-			}
-			mustDo(t, renew(t, g, "q", time.Minute))
-			if got := g.left(0); got != 6 {
-				t.Errorf("%s: %d left, want 6", name, got)
-			}
-		}
-		s.set(nil, nil)
-		mustDo(t, g.Close(t.Context()))
-		g = keeping(t, s, "q") // another process, as it were
-		if got := g.left(0); got != 6 {
-			t.Errorf("%s: %d left in the next life, want 6", name, got)
-		}
-		mustDo(t, g.Close(t.Context()))
-	}
-}
-
-// TestLoadIsUndone: a configuration that comes to nothing gives back the memory of what was loaded for it.
-func TestLoadIsUndone(t *testing.T) {
-	s := newFakeStore()
-	g := keeping(t, s, "q r")
-	askTimes(g, 3)
-	mustDo(t, renew(t, g, "q", time.Minute))
-	letGo(t, g)
-	before := g.budget.Used()
-	undo, err := g.Load(t.Context(), g.compile(t, "q r"), 64<<20)
-	if mustDo(t, err); g.budget.Used() <= before {
-		t.Error("nothing was loaded")
+func TestRestoreIsUndone(t *testing.T) {
+	g := keeping(t, newFakeStore(), "q")
+	before := g.budget.Most()
+	undo, err := g.Restore(t.Context(), formersOf("q r"), 2*before)
+	mustDo(t, err)
+	if got := g.budget.Most(); got != 2*before {
+		t.Errorf("the budget is %d bytes after Restore, want %d", got, 2*before)
 	}
 	undo()
-	if got := g.budget.Used(); got != before {
-		t.Errorf("%d bytes in use, want %d", got, before)
-	}
-	mustDo(t, renew(t, g, "q r", time.Minute))
-	if got := g.left(1); got != 7 {
-		t.Errorf("%d left, want 7", got)
+	if got := g.budget.Most(); got != before {
+		t.Errorf("the budget is %d bytes after undo, want %d", got, before)
 	}
 	mustDo(t, g.Close(t.Context()))
 }
 
-// TestPendingIsNewer: what is pending counts, and not what the disk has of the same key, also where that is more.
-func TestPendingIsNewer(t *testing.T) {
+func TestCleanupKeepsRecentRecordsOfOlderVersions(t *testing.T) {
 	s := newFakeStore()
 	g := keeping(t, s, "q")
 	mustDo(t, g.Close(t.Context()))
-	v := g.quotas[0]
-	start, _ := v.Calendar.Around(mono.Now().Wall())
-	window := start.Unix()
-	k := func(n uint64) limiter.Key { return limiter.Key{Lo: n} }
-	mustDo(t, s.Save(pending{v.Identity: {k(1): {window, 8}, k(2): {window, 3}, k(4): {window - 1, 9}}}.changes()))
-	g.counts.pending = pending{"q": {k(1): {window, 5}, k(3): {window, 2}}, "another": {k(2): {window, 9}}}
-	mustDo(t, g.writer.Load().load(&loading{quotas: g.quotas}))
-	for n, want := range []int64{10, 5, 7, 8, 10} {
-		if got := v.Limiter.Peek(k(uint64(n)), 0, mono.Now()).Left; got != want {
-			t.Errorf("key %d: %d left, want %d", n, got, want)
-		}
+	wall := time.Unix(0, g.epoch).Add(expireEvery)
+	g.writer.Load().expire(mono.Time(expireEvery), wall)
+	if got, want := s.expired["q"], wall.Add(-keepFormerFor).Unix(); got != want {
+		t.Errorf("the records before %d are deleted, want those before %d", got, want)
+	}
+	if !slices.Equal(s.kept, []string{"q"}) {
+		t.Errorf("the store keeps the policies %q, want q", s.kept)
 	}
 }
 
@@ -356,22 +321,6 @@ func TestExpiry(t *testing.T) {
 	f(2*time.Hour, 2*time.Minute, false)
 	f(3*time.Hour, -365*24*time.Hour, false)
 	f(4*time.Hour, -30*time.Second, true)
-}
-
-func TestOutdated(t *testing.T) {
-	f := func(period, now, want string) {
-		t.Helper()
-		at, err := time.Parse(time.DateTime, now)
-		mustDo(t, err)
-		if got := time.Unix(outdated(limiter.Calendar{Period: period}, at), 0).UTC().Format(time.DateTime); got != want {
-			t.Errorf("%s at %s: %s, want %s", period, now, got, want)
-		}
-	}
-	f("month", "2026-03-31 12:00:00", "2026-01-01 00:00:00")
-	f("month", "2026-03-01 00:00:00", "2026-01-01 00:00:00")
-	f("day", "2026-03-01 00:00:01", "2026-02-27 00:00:00")
-	f("hour", "2026-03-01 00:59:59", "2026-02-28 22:00:00")
-	f("week", "2026-03-01 12:00:00", "2026-02-09 00:00:00")
 }
 
 // TestBrokenStore: what cannot be read fails the reload, and what cannot be opened too.
@@ -459,23 +408,23 @@ func TestNothingIsKeptByWhatFailed(t *testing.T) {
 // Whichever writes fail, the next good one leaves the latest count of every key on disk.
 func TestFailedWritesAreRetried(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		g, s := newGateway(t, "q r"), newFakeStore()
-		w := &writer{log: g.log, counts: &g.counts, store: s}
+		g, s := newGateway(t, ""), newFakeStore()
+		w := &writer{log: g.log, epoch: g.epoch, ledger: &g.ledger, store: s}
+		mustDo(t, w.restore(nil))
 		w.active.Store(true)
 		for range 20 {
-			l, k := g.quotas[rapid.IntRange(0, 1).Draw(rt, "quota")].Limiter, limiter.Key{Lo: rapid.Uint64Range(1, 3).Draw(rt, "key")}
-			if l.Take(k, 1, mono.Now()); rapid.Bool().Draw(rt, "reset") {
-				l.Reset(k, mono.Now())
+			request := g.request(rapid.Uint64Range(1, 3).Draw(rt, "key"), 1)
+			g.table.Take(request, new(escrow.Result))
+			if rapid.Bool().Draw(rt, "reset") {
+				g.table.Reset(request)
 			}
 			s.err = rapid.SampledFrom([]error{nil, io.ErrShortWrite}).Draw(rt, "error")
 			if w.save() != nil {
 				continue
 			}
-			for _, q := range g.quotas {
-				for n := range byte(4) {
-					if got, want := s.disk[q.Identity][[16]byte{15: n}].Used, 10-q.Limiter.Peek(limiter.Key{Lo: uint64(n)}, 0, mono.Now()).Left; got != want {
-						rt.Fatalf("%d on disk, want %d", got, want)
-					}
+			for key := range uint64(4) {
+				if got, want := s.used(t, key), g.table.Peek(g.request(key, 0)).Used; got != want {
+					rt.Fatalf("key %d has %d units on disk, want %d", key, got, want)
 				}
 			}
 		}

@@ -104,24 +104,6 @@ func (t *Table) InheritKey(from *Table, was, is Key, now Time) {
 	}
 }
 
-// Uninherited returns the units of r's count that were spent in this table, by any node. It leaves out imported and inherited units.
-func (t *Table) Uninherited(r *Request) (units int64) {
-	s := t.shard(r.Key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.borrowLocked(r.Key)
-	defer e.release()
-	if e == nil {
-		return 0
-	}
-	for _, l := range e.counting(t.terms.Load().Kind, r) {
-		if !l.origin.is(inheritedBit) {
-			units = add(units, l.net())
-		}
-	}
-	return max(0, units)
-}
-
 // bequeath returns a key's lines as they are to stand in the heir. All runs become one line, which needs no folding.
 // Inheritance is idempotent: a line keeps its origin and period on every node. It is never copied back to its source table.
 func (t *Table) bequeath(k Key, heir *Table, now Time) (lines []line) {

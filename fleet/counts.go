@@ -91,13 +91,9 @@ func (f *Fleet) carryCounts(ctx context.Context) {
 
 // concludeCountsCall tells the node how a call has ended.
 func (f *Fleet) concludeCountsCall(to string, reply []byte, err error) {
-	older := IsOlder(err)
-	if older || err == nil {
-		f.older.set(to, older)
-	}
 	g := f.policies
 	if err != nil {
-		g.Counts.Failed(to, older || system.IsRefused(err), g.CountsNow())
+		g.Counts.Failed(to, system.IsRefused(err), g.CountsNow())
 		return
 	}
 	g.Counts.Replied(to, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence
@@ -109,7 +105,6 @@ func (f *Fleet) HandOver(timeout time.Duration) error {
 	if f == nil || f.joined.Load() == nil {
 		return nil
 	}
-	f.tellOlder(f.gw.Snapshot().Policies.OlderTallies())
 	deadline := time.After(timeout)
 	for _, done := range []<-chan struct{}{f.policies.Counts.Leave(), f.policies.Owners.LeaveWithin(timeout, mono.Now())} {
 		select {

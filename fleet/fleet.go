@@ -27,6 +27,9 @@ import (
 // RestartTakes is how long a gateway that has not crashed may be down before somebody must act.
 const RestartTakes = 5 * time.Minute
 
+// ID returns the number by which frames name a gateway.
+func ID(name string) uint64 { return cluster.ID(name) }
+
 // Fleet is this gateway's membership in a cluster. A nil Fleet stands for a gateway that runs alone.
 type Fleet struct {
 	Limits  *limiter.Fleet // to be passed to the gateway
@@ -39,7 +42,6 @@ type Fleet struct {
 	gw             *gateway.Gateway // nil until Join, like policies
 	policies       *policy.Registry
 	membersChanged chan struct{} // has room for one
-	older          olderGateways
 	outages        outages
 	carrier        *permitCarrier
 	owners         *ownerCarrier  // nil until Join
@@ -69,7 +71,6 @@ func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
 		conf:           clusterConfig(conf, version, log),
 		interval:       conf.Cluster.Interval,
 		membersChanged: make(chan struct{}, 1),
-		older:          olderGateways{found: make(chan struct{}, 1)},
 	}
 }
 
@@ -114,7 +115,6 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.joinCounts(ctx, life)
 	joining.Wait()
 	f.carrier.awaitPermits(ctx)
-	go f.bridgeOlder(life)
 	return nil
 }
 
@@ -261,8 +261,6 @@ func (r replica) Receive(k cluster.Kind, frame []byte) {
 	switch k {
 	case cluster.KindSpending:
 		r.Limits.Receive(frame, mono.Now()) //nolint:errcheck // Stats counts what was not understood
-		policies := r.gw.Snapshot().Policies
-		limiter.FrameTallies(frame, policies.OlderLimit, policies.HearOlder)
 	case cluster.KindPressure:
 		r.gw.Pools.Load.Hear(frame, mono.Now()) //nolint:errcheck // what a later version says otherwise is not for this one
 	case cluster.KindPurge:
@@ -276,8 +274,6 @@ func (r replica) State() []byte { return r.Limits.State(cluster.MaxState, mono.N
 
 func (r replica) Merge(state []byte) {
 	r.Limits.Merge(state, mono.Now()) //nolint:errcheck // as above
-	r.older.keep(state)
-	r.hearOlderState(state)
 }
 
 func (r replica) Members(alive, left []uint64) {

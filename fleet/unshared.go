@@ -21,7 +21,6 @@ const (
 // Unshared says why shared limits may not be exact.
 type Unshared struct {
 	Silent []string // members that don't answer calls about counts
-	Older  []string // members of older versions
 	Twins  []string // names that two gateways have
 	Alone  bool     // this gateway started without the counts of the others that it was told to join, less than expectCountsFor ago
 
@@ -51,13 +50,7 @@ func (f *Fleet) Unshared() (u Unshared) {
 	}
 	node := f.joined.Load()
 	status := f.policies.Counts.Status()
-	for _, name := range status.Silent {
-		if f.older.has(name) {
-			u.Older = append(u.Older, name)
-		} else {
-			u.Silent = append(u.Silent, name)
-		}
-	}
+	u.Silent = status.Silent
 	u.Twins = status.Twins
 	u.LateDecisions = f.policies.Owners.Stats().TimedOut + status.Late
 	u.Alone = status.Unsure && len(f.others()) == 0 && node.Stats().RejoinErrors > 0 && mono.Now().Sub(0) < expectCountsFor

@@ -393,26 +393,6 @@ func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
 	return e.allowed, e.refused, true
 }
 
-// Spent returns what k has spent of its current fixed window or quota through this node.
-func (l *Limiter) Spent(k Key, now mono.Time) int64 {
-	if l.count != nil {
-		return l.count.table.Own(new(l.count.request(k, nil, 0, now)))
-	}
-	s, h := l.shard(k)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	w, e := s.windows(), s.findLocked(k, h)
-	if w == nil || e == nil {
-		return 0
-	}
-	if c := s.cell(&e.bucket); c != nil {
-		c.advance(now)
-		return int64(max(0, c.used) + 0.5)
-	}
-	_, used := w.at(&e.bucket, now)
-	return used
-}
-
 func checkUnits(n int64) {
 	if n < 0 {
 		panic("BUG: limiter: negative number of units")

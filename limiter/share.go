@@ -150,7 +150,12 @@ func (m *shares) following(number int64) (next int64, start, end mono.Time) {
 }
 
 // epoch tells windows of nodes whose clocks differ from each other.
-func (m *shares) epoch(c *cell) uint8 { return windowByte(c.win.number, m.spec.Algorithm == Quota) }
+func (m *shares) epoch(c *cell) uint8 {
+	if m.spec.Algorithm == Quota {
+		return uint8(c.win.number / 3600)
+	}
+	return uint8(c.win.number)
+}
 
 func (m *shares) idle(b *bucket, now mono.Time) bool {
 	return b.last != hot && m.cold.idle(b, now)

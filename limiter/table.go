@@ -307,18 +307,6 @@ func (e *entry) count(n *uint32) {
 	}
 }
 
-// windows returns the meter of fixed windows or a quota, or nil.
-func (s *shard) windows() *windows {
-	switch m := s.meter.(type) {
-	case *windows:
-		return m
-	case *shares:
-		w, _ := m.whole.(*windows)
-		return w
-	}
-	return nil
-}
-
 // stands is peek, except that Left and Reset describe the bucket with nothing spent.
 func (s *shard) stands(k Key, h uint64, tier *Tier, n int64, now mono.Time) Decision {
 	s.mu.Lock()

@@ -25,7 +25,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	old := g.current.Load()
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
-	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
+	s.counters = map[uint64]*counter{}
 	s.memory = int64(c.Budgets().Limiter)
 	s.pools = map[*policy][]Pool{}
 	s.forLimits = map[time.Duration]string{}
@@ -175,7 +175,7 @@ func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 		s.countFixed(v)
 		if v.counter != nil {
 			s.counters[v.counter.ID()] = v.counter
-			s.addFormersOf(v)
+			s.formers = append(s.formers, v.formers...)
 		}
 	}
 	return p

@@ -105,14 +105,13 @@ type variant struct {
 	soft      bool           // it is exempt, or its policy never refuses
 	uncounted bool           // nothing is spent: the limit is 0, or it is exempt from a rate
 
-	identity    string
-	share       uint64         // the start of identity
-	count       uint64         // equal for the variants that share their counts; the share of the first
-	continues   string         // the identity that it had in the configuration before, or ""
-	formers     []quota.Former // where older versions saved its count
-	formerShare uint64         // under which older versions gossip its count; 0 if they don't
-	strictIDs   []uint64       // under which the store may have its keys, the current one first
-	savedAs     []uint64       // the same for its buckets on disk
+	identity  string
+	share     uint64         // the start of identity
+	count     uint64         // equal for the variants that share their counts; the share of the first
+	continues string         // the identity that it had in the configuration before, or ""
+	formers   []quota.Former // where older versions saved its count
+	strictIDs []uint64       // under which the store may have its keys, the current one first
+	savedAs   []uint64       // the same for its buckets on disk
 
 	limiter      *limiter.Limiter
 	hasAllShards bool           // whether limiter has as many shards as the cores call for

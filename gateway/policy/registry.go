@@ -127,8 +127,7 @@ type Set struct {
 	customerDim int // the built-in dimension, or -1
 	copies      copies
 
-	formers       []quota.Former
-	byFormerShare map[uint64]*variant
+	formers []quota.Former
 
 	pools map[*policy][]Pool // behind the routes of each adaptive policy
 

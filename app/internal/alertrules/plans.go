@@ -22,14 +22,10 @@ func (r *Rules) plans(after time.Duration) {
 	}
 }
 
-// blocks reports the blocks that this gateway can't apply, and the gateways that know of none.
+// blocks reports the blocks that this gateway can't apply.
 func (r *Rules) blocks(after time.Duration) {
 	if r.from.Gateway.Blocks.Count(time.Now()) == 0 {
 		return
-	}
-	for _, name := range r.from.Fleet.Unshared().Older {
-		r.add(finding.BlocksIgnored, after, alerts.Labels{"peer": name},
-			"gateway %s runs an older version of weir, which ignores blocks: upgrade it", name)
 	}
 	problems := r.from.Gateway.Blocks.Problems(r.from.Gateway.Snapshot().Rules, time.Now())
 	total := 0

@@ -74,13 +74,6 @@ func (r *Rules) sharing(conf *config.Config, u fleet.Unshared) {
 				"allow UDP between %s and %s", l.Peer, conf.Node.Name, l.Address, l.OwnAddress)
 		}
 	}
-	for _, name := range u.Older {
-		if need.counters {
-			c := r.add(finding.CountsUnshared, upgradeTakes, alerts.Labels{"peer": name},
-				"gateway %s runs an older version of weir, so shared counters are not exact: upgrade it", name)
-			c.Severity = alerts.Warning
-		}
-	}
 }
 
 // explainLink returns the gateway that is probably at fault for a broken TCP link, and why.

@@ -2,7 +2,7 @@ package escrow
 
 import "slices"
 
-// This file exchanges counts with older versions.
+// This file takes in the counts that older versions saved.
 
 // Source names a counter outside the tables, such as a quota of an older version at one gateway.
 type Source struct {
@@ -48,39 +48,4 @@ func (e *entry) supersedeLocked(in *line) bool {
 	}
 	e.lines = slices.DeleteFunc(e.lines, func(l line) bool { return l.origin == in.origin })
 	return true
-}
-
-// Own returns what this run has spent of the count that r would be charged to.
-func (t *Table) Own(r *Request) (units int64) {
-	s := t.shard(r.Key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.borrowLocked(r.Key); e != nil {
-		units = t.own(e, r)
-		e.release()
-	}
-	return units
-}
-
-// EachOwn calls visit with Own for each key that had a request here lately. visit must not use the node.
-func (t *Table) EachOwn(r Request, visit func(k Key, units int64)) {
-	for i := range t.shards {
-		s := &t.shards[i]
-		s.mu.Lock()
-		for _, e := range s.entries {
-			if units := t.own(e, &r); units > 0 && e.share != nil {
-				visit(e.key, units)
-			}
-		}
-		s.mu.Unlock()
-	}
-}
-
-func (t *Table) own(e *entry, r *Request) (units int64) {
-	for _, l := range e.counting(t.terms.Load().Kind, r) {
-		if l.origin == t.node.self() {
-			units = add(units, l.net())
-		}
-	}
-	return units
 }

@@ -120,7 +120,7 @@ func (n *Node) endRound(s *shard, e *entry) {
 		n.inbox.addUrgent(item{shard: s, entry: e})
 	case hadWaiters: // the peers still reserve what was needed
 		s.hurryLocked(e)
-	case own.published == noClaim && e.isBulky(s.table.terms.Load()) && !n.missesPeer(): // Older releases need EachOwn.
+	case own.published == noClaim && e.isBulky(s.table.terms.Load()):
 		s.releaseShareLocked(e)
 		s.restLocked(e)
 	}

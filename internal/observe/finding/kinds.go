@@ -212,10 +212,6 @@ var (
 		Name: "blocks_inactive", Title: "[A block] has no effect; run weir blocks for details",
 		Severity: Notice, Area: "limits", Page: "limits", Alerts: ByDefault,
 	})
-	BlocksIgnored = declare(Kind{
-		Name: "blocks_inactive", If: "peer", Title: "Gateway [{peer}] runs an older version, which ignores blocks",
-		Severity: Notice, Area: "limits", Page: "limits", Alerts: ByDefault,
-	})
 	PlanMissing = declare(Kind{
 		Name: "plan_missing", Title: "Plan [{plan}] is missing from the configuration file, so its customers get 403",
 		Severity: Problem, Area: "limits", Page: "customers?plan={plan}", Alerts: ByDefault, Restates: true,

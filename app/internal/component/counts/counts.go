@@ -6,6 +6,7 @@ package counts
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -134,7 +135,7 @@ func (k *Keeper) hasPeerWithCounts(ctx context.Context, isEmpty bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return slices.ContainsFunc(rpc.CallAll(ctx, k.from.Fleet, startedMethod, rpc.None{}), func(reply rpc.Reply[peerReply]) bool {
-		return reply.Value.Started || fleet.IsOlder(reply.Err) || reply.Err != nil && !isEmpty
+		return reply.Value.Started || errors.Is(reply.Err, fleet.ErrNoHandler) || reply.Err != nil && !isEmpty
 	})
 }
 

@@ -61,7 +61,7 @@ func TestGatewayThatDiesDuringACallIsSilent(t *testing.T) {
 		want bool
 	}{
 		{"paused", nil, false},
-		{"paused", fleet.ErrOld, false},
+		{"paused", fleet.ErrNoHandler, false},
 		{"paused", context.DeadlineExceeded, true},
 		{"dead", context.DeadlineExceeded, true},
 		{"dead", fleet.ErrLost, false},

@@ -57,7 +57,7 @@ func namesOf(customers []*customer.Customer) (names []string) {
 // isSilent reports whether a call failed at a gateway that should have answered. That includes a gateway which was declared dead
 // during the call, but not one which was dead before, or has left.
 func isSilent(f members, name string, err error) bool {
-	if err == nil || fleet.IsOlder(err) || errors.Is(err, fleet.ErrLost) {
+	if err == nil || errors.Is(err, fleet.ErrNoHandler) || errors.Is(err, fleet.ErrLost) {
 		return false
 	}
 	return slices.Contains(f.Running(), name) || slices.Contains(f.Lost(), name)

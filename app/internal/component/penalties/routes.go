@@ -56,7 +56,7 @@ func (c *Penalties) list(call *api.Call, q api.PenaltiesQuery) (list api.Penalti
 	defer cancel()
 	var unreachable []string
 	for _, reply := range rpc.CallAll(ctx, c.from.Fleet, listMethod, q) {
-		if reply.Err != nil && !fleet.IsOlder(reply.Err) {
+		if reply.Err != nil && !errors.Is(reply.Err, fleet.ErrNoHandler) {
 			unreachable = append(unreachable, reply.Node)
 		}
 		list.Penalties = append(list.Penalties, reply.Value.Penalties...)

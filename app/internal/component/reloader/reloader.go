@@ -171,12 +171,9 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 	return v, nil
 }
 
-// Start activates the stored changes, and waits for the fleet's counts of their policies.
-func (r *Reloader) Start(ctx context.Context) error {
+// Start activates the stored changes.
+func (r *Reloader) Start(context.Context) error {
 	r.ApplyStore()
-	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
-	defer cancel()
-	r.options.Fleet.CatchUp(ctx)
 	return nil
 }
 

@@ -29,7 +29,6 @@ const (
 // After these errors of Ask, no handler has seen the request. After any other, one may have.
 var (
 	ErrUnreachable = errors.New("the gateway is unreachable")
-	ErrOld         = errors.New("the gateway runs an older version of weir")
 	ErrNoHandler   = rpc.ErrNoHandler
 )
 
@@ -60,8 +59,6 @@ func (c *Cluster) newCall(ctx context.Context, name, topic string, body []byte) 
 	switch {
 	case !known || p.state == Left:
 		return nil, fmt.Errorf("%w: no gateway with this name is in the cluster", ErrUnreachable)
-	case !p.meta.calls:
-		return nil, ErrOld
 	case len(body) > MaxCall:
 		return nil, errTooLarge
 	}

@@ -56,15 +56,13 @@ func TestAsk(t *testing.T) {
 	}
 	burst.Wait()
 
-	start(t, "old", nil, a.addr())
-	eventually(t, "three members", func() bool { return a.sees("a", "b", "old") })
 	moved, _ := a.table.find("b")
 	moved.node.Name = "moved" // a node whose address b has taken over
-	a.table.put(&moved.node, meta{calls: true, instance: 1}, true, 0)
+	a.table.put(&moved.node, meta{instance: 1}, true, 0)
 	for _, c := range []struct {
 		to, topic string
 		want      error
-	}{{"b", "other", ErrNoHandler}, {"b", "huge", errTooLarge}, {"old", "echo", ErrOld}, {"unknown", "echo", ErrUnreachable}, {"moved", "echo", ErrUnreachable}} {
+	}{{"b", "other", ErrNoHandler}, {"b", "huge", errTooLarge}, {"unknown", "echo", ErrUnreachable}, {"moved", "echo", ErrUnreachable}} {
 		if _, err := a.Ask(t.Context(), c.to, c.topic, nil); !errors.Is(err, c.want) {
 			t.Errorf("%s at %s: %v, want %v", c.topic, c.to, err, c.want)
 		}

@@ -100,10 +100,7 @@ func Start(ctx context.Context, cfg Config, r Replica) (*Cluster, error) {
 		log: newLogs(cfg.Log), changed: make(chan struct{}, 1), rejoinNow: make(chan struct{}, 1), logDone: make(chan struct{}),
 	}
 	c.current.Store(&cfg)
-	c.meta.Store(&meta{
-		calls: cfg.Handler != nil, streams: cfg.Streams != nil, ownsKeys: cfg.OwnsKeys,
-		instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version,
-	})
+	c.meta.Store(&meta{instance: c.instance, cluster: cfg.Cluster, zone: cfg.Zone, version: cfg.Version})
 	c.seq.Store(rand.Uint32())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.logWG.Go(func() { c.log.run(c.logDone) })
@@ -171,7 +168,7 @@ func (c *Cluster) Broadcast(k Kind, frame []byte) {
 func (c *Cluster) Members() []Member {
 	cfg := c.config()
 	self := Member{Name: cfg.Name, ID: ID(cfg.Name), Self: true, Address: c.transport.advertise, Zone: cfg.Zone, Version: cfg.Version,
-		Since: c.started.Wall(), Streams: cfg.Streams != nil, OwnsKeys: cfg.OwnsKeys}
+		Since: c.started.Wall()}
 	return slices.Insert(c.table.members(mono.Now()), 0, self)
 }
 

@@ -44,12 +44,10 @@ type Config struct {
 	// RejoinEvery is how often missing seeds are dialed; 0 means a second. Shorter heals splits faster, longer saves dials and lookups.
 	RejoinEvery time.Duration
 
-	// Handler returns what answers [Cluster.Ask] for a topic, or nil. A node without it is never asked.
+	// Handler returns what answers [Cluster.Ask] for a topic, or nil. It may be nil.
 	Handler func(topic string) Handler
 	// Streams does the same for Open. It may be nil, and needs Handler.
 	Streams func(topic string) StreamHandler
-	// OwnsKeys tells the other nodes that this one can own the keys of shared limits. They see it in Member.OwnsKeys.
-	OwnsKeys bool
 
 	Log *slog.Logger // nil discards
 }

@@ -124,9 +124,6 @@ func (q *queue) pop(into *queuedFrame) bool {
 // meta is what a node tells about itself with memberlist's announcement of it.
 type meta struct {
 	leaving  bool   // it goes on purpose: memberlist itself does not tell a leave from a death
-	calls    bool   // it answers Ask
-	streams  bool   // it accepts streams
-	ownsKeys bool   // See Config.OwnsKeys.
 	instance uint64 // drawn at each start: frames and states of another one with that name are refused
 	cluster  string
 	zone     string
@@ -138,23 +135,17 @@ const (
 	flagCalls
 	flagStreams
 	flagOwnsKeys
+
+	// Every node sends these flags, because 0.9.0 neither calls a peer that lacks them nor shares exact limits with it.
+	capabilities = flagCalls | flagStreams | flagOwnsKeys
 )
 
 var errMeta = errors.New("the peer is not a weir gateway")
 
 func (m *meta) encode() []byte {
-	var flags byte
+	flags := byte(capabilities)
 	if m.leaving {
 		flags |= flagLeaving
-	}
-	if m.calls {
-		flags |= flagCalls
-	}
-	if m.streams {
-		flags |= flagStreams
-	}
-	if m.ownsKeys {
-		flags |= flagOwnsKeys
 	}
 	b := binary.BigEndian.AppendUint64([]byte{wireVersion, flags}, m.instance)
 	for _, s := range []string{m.cluster, m.zone, m.version} {
@@ -169,9 +160,7 @@ func decodeMeta(b []byte) (m meta, err error) {
 	if len(b) < 10 || b[0] != wireVersion {
 		return meta{}, errMeta
 	}
-	m.leaving, m.calls = b[1]&flagLeaving != 0, b[1]&flagCalls != 0
-	m.streams = b[1]&flagStreams != 0
-	m.ownsKeys = b[1]&flagOwnsKeys != 0
+	m.leaving = b[1]&flagLeaving != 0
 	m.instance = binary.BigEndian.Uint64(b[2:])
 	b = b[10:]
 	for _, s := range []*string{&m.cluster, &m.zone, &m.version} {

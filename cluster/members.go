@@ -50,12 +50,8 @@ type Member struct {
 	Address netip.AddrPort // that it advertises
 	Zone    string
 	Version string // program version
-	Streams bool   // it accepts streams; older versions don't
 	State   State
 	Since   time.Time // when it became a member, died or left, on this node's wall clock; suspicion does not count
-
-	// OwnsKeys is the node's Config.OwnsKeys. It is false for older versions.
-	OwnsKeys bool
 
 	// FirstSeen is when this node learned the name. A restart or a rejoin does not change it. It is zero for this node.
 	FirstSeen time.Time
@@ -336,9 +332,9 @@ func (t *table) members(now mono.Time) []Member {
 	all := make([]Member, 0, len(t.byName)+1)
 	for name, p := range t.byName {
 		m := Member{
-			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version, Streams: p.meta.streams,
+			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version,
 			State: p.state, Since: p.since.Wall(), FirstSeen: p.first.Wall(), RTT: p.rtt,
-			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost, OwnsKeys: p.meta.ownsKeys,
+			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost,
 		}
 		if p.state == Alive {
 			m.Lag = now.Sub(max(p.frame, p.since))

@@ -23,13 +23,7 @@ func TestStream(t *testing.T) {
 	}
 	a := start(t, "a", change)
 	b := start(t, "b", change, a.addr())
-	start(t, "old", func(c *Config) { c.Keys = [][]byte{oldKey} }, a.addr())
-	eventually(t, "three members", func() bool { return a.sees("a", "b", "old") })
-	for _, m := range a.Cluster.Members() {
-		if m.Streams != (m.Name != "old") {
-			t.Errorf("%s accepts streams: %v", m.Name, m.Streams)
-		}
-	}
+	eventually(t, "two members", func() bool { return a.sees("a", "b") })
 	if _, err := a.Open(t.Context(), "b", "unknown"); !errors.Is(err, ErrNoHandler) {
 		t.Errorf("an unknown topic gives %v", err)
 	}

@@ -132,6 +132,12 @@ func TestMetaFits(t *testing.T) {
 	}
 }
 
+func TestMetaHasTheFlagsThatTheLastReleaseNeeds(t *testing.T) {
+	if flags := new(meta).encode()[1]; flags != 0b1110 {
+		t.Errorf("the flags are %04b, want 1110", flags)
+	}
+}
+
 func FuzzMeta(f *testing.F) {
 	m := meta{leaving: true, instance: 7, cluster: "c", zone: "z", version: "v"}
 	f.Add(m.encode())

@@ -13,7 +13,6 @@ import (
 // Reasons why a gateway was not asked.
 var (
 	ErrLost      = errors.New("the gateway crashed or is unreachable")
-	ErrOld       = cluster.ErrOld
 	ErrNoHandler = cluster.ErrNoHandler
 )
 
@@ -37,7 +36,7 @@ func (f *Fleet) handler(topic string) cluster.Handler {
 	return h
 }
 
-// Ask returns another gateway's reply, of at most 64 MiB. It fails at once for a gateway that is lost or too old.
+// Ask returns another gateway's reply, of at most 64 MiB. It fails at once for a gateway that is lost.
 func (f *Fleet) Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error) {
 	for _, m := range f.members() {
 		if m.Name == name && m.State == cluster.Dead {

@@ -16,13 +16,12 @@ func (noReplica) Members(_, _ []uint64) {}
 func TestAskAll(t *testing.T) {
 	var f *Fleet
 	var seeds []string
-	for _, name := range []string{"new", "old", "self"} {
+	for _, name := range []string{"new", "other", "self"} {
 		f = &Fleet{}
-		f.Handle("greet", func(_ context.Context, body []byte) ([]byte, error) { return append(body, name...), nil })
-		conf := cluster.Config{Name: name, Bind: "127.0.0.1:0", Join: seeds}
-		if name != "old" {
-			conf.Handler = f.handler
+		if name != "other" {
+			f.Handle("greet", func(_ context.Context, body []byte) ([]byte, error) { return append(body, name...), nil })
 		}
+		conf := cluster.Config{Name: name, Bind: "127.0.0.1:0", Join: seeds, Handler: f.handler}
 		node, err := cluster.Start(t.Context(), conf, noReplica{})
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +31,7 @@ func TestAskAll(t *testing.T) {
 		seeds = append(seeds, node.Members()[0].Address.String())
 	}
 	got := f.AskAll(t.Context(), "greet", []byte("hello "))
-	if len(got) != 2 || string(got[0].Body) != "hello new" || !errors.Is(got[1].Err, ErrOld) {
+	if len(got) != 2 || string(got[0].Body) != "hello new" || !errors.Is(got[1].Err, ErrNoHandler) {
 		t.Errorf("replies: %+v", got)
 	}
 	if _, err := f.Ask(t.Context(), "new", "other", nil); !errors.Is(err, ErrNoHandler) {

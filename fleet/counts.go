@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	countsTopic = "counts.1"
+	countsTopic = "counts.1" // served for 0.9.0, which calls it if it can't open a stream
 	callTimeout = 3 * time.Second
 )
 

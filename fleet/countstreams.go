@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"weir/cluster"
 	"weir/internal/fleet/escrow"
 )
 
@@ -50,13 +49,7 @@ func (l *countsLine) call(ctx context.Context, message []byte) ([]byte, error) {
 	}
 	opening, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if !l.fleet.takesCountStreams(l.to) {
-		return l.fleet.Reach(opening, l.to, countsTopic, message)
-	}
 	stream, err := l.fleet.node.Open(opening, l.to, countsStreamTopic)
-	if errors.Is(err, cluster.ErrNoHandler) {
-		return l.fleet.Reach(opening, l.to, countsTopic, message)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -147,16 +140,6 @@ func (l *countsLine) hangUp() {
 		for range l.replies { // This waits for the reader.
 		}
 	}
-}
-
-// takesCountStreams reports whether a gateway is of a release that has them. It is the first that can own keys.
-func (f *Fleet) takesCountStreams(name string) bool {
-	for _, m := range f.members() {
-		if m.Name == name {
-			return m.OwnsKeys
-		}
-	}
-	return false
 }
 
 // serveCounts answers the messages of a stream until it ends, or until its caller has been silent for long. An empty reply is a refusal.

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -15,21 +14,17 @@ import (
 	"weir/internal/fleet/escrow"
 )
 
-// countingGateway is a member that answers calls about counts, and knows how they came.
+// countingGateway is a member that answers calls about counts, and counts the streams.
 type countingGateway struct {
 	*Fleet
-	streams, requests atomic.Int64
+	streams atomic.Int64
 }
 
-func startCountingGateway(t *testing.T, name string, hasStreams bool, seed *countingGateway) *countingGateway {
+func startCountingGateway(t *testing.T, name string, seed *countingGateway) *countingGateway {
 	t.Helper()
 	g := &countingGateway{Fleet: &Fleet{policies: &policy.Registry{Counts: escrow.NewNode(cluster.ID(name), nil)}}}
 	g.policies.Counts.Join(name, nil, g.policies.CountsNow())
-	g.Handle(countsTopic, func(ctx context.Context, call []byte) ([]byte, error) {
-		g.requests.Add(1)
-		return answerCounts(g.policies)(ctx, call)
-	})
-	conf := cluster.Config{Name: name, Bind: "127.0.0.1:0", Handler: g.handler, OwnsKeys: hasStreams}
+	conf := cluster.Config{Name: name, Bind: "127.0.0.1:0", Handler: g.handler}
 	conf.Streams = func(topic string) cluster.StreamHandler {
 		g.streams.Add(1)
 		return g.streamHandler(topic)
@@ -47,35 +42,29 @@ func startCountingGateway(t *testing.T, name string, hasStreams bool, seed *coun
 }
 
 func TestCountsLine(t *testing.T) {
-	for _, hasStreams := range []bool{true, false} {
-		peer := startCountingGateway(t, "peer", hasStreams, nil)
-		self := startCountingGateway(t, "self", true, peer)
-		self.policies.Counts.SetMembers([]string{"peer"})
-		calls, _ := self.policies.Counts.Step(self.policies.CountsNow().Add(time.Second)) // The clock begins at 0, as if a call had just failed.
-		line := &countsLine{fleet: self.Fleet, to: "peer"}
-		defer line.hangUp()
-		call := func() {
-			t.Helper()
-			reply, err := line.call(t.Context(), calls[0].Message)
-			if err = errors.Join(err, self.policies.Counts.Replied("peer", reply, self.policies.CountsNow())); err != nil {
-				t.Fatal(err)
-			}
+	peer := startCountingGateway(t, "peer", nil)
+	self := startCountingGateway(t, "self", peer)
+	self.policies.Counts.SetMembers([]string{"peer"})
+	calls, _ := self.policies.Counts.Step(self.policies.CountsNow().Add(time.Second)) // The clock begins at 0, as if a call had just failed.
+	line := &countsLine{fleet: self.Fleet, to: "peer"}
+	defer line.hangUp()
+	call := func() {
+		t.Helper()
+		reply, err := line.call(t.Context(), calls[0].Message)
+		if err = errors.Join(err, self.policies.Counts.Replied("peer", reply, self.policies.CountsNow())); err != nil {
+			t.Fatal(err)
 		}
+	}
 
-		call()
-		if _, err := line.call(t.Context(), []byte("no message")); err == nil {
-			t.Error("a malformed message got a reply")
-		}
-		call()
-		wantStreams, wantRequests := int64(0), int64(3)
-		if hasStreams {
-			line.stream.Close() // The next call opens another one.
-			call()
-			wantStreams, wantRequests = 2, 0
-		}
-		if peer.streams.Load() != wantStreams || peer.requests.Load() != wantRequests {
-			t.Errorf("the peer got %d streams and %d requests, want %d and %d", peer.streams.Load(), peer.requests.Load(), wantStreams, wantRequests)
-		}
+	call()
+	if _, err := line.call(t.Context(), []byte("no message")); err == nil {
+		t.Error("a malformed message got a reply")
+	}
+	call()
+	line.stream.Close() // The next call opens another one.
+	call()
+	if got := peer.streams.Load(); got != 2 {
+		t.Errorf("the peer got %d streams, want 2", got)
 	}
 }
 
@@ -83,7 +72,7 @@ func TestCountsLineOverlapsCalls(t *testing.T) {
 	for _, answers := range []bool{true, false} {
 		near, far := net.Pipe()
 		line := &countsLine{
-			fleet:   startCountingGateway(t, "self", true, nil).Fleet,
+			fleet:   startCountingGateway(t, "self", nil).Fleet,
 			calls:   make(chan escrow.Call, 1),
 			stream:  near,
 			out:     bufio.NewWriter(near),

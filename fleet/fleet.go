@@ -91,9 +91,8 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	conf := f.conf
 	conf.Handler = f.handler
 	conf.Streams = f.streamHandler
-	conf.OwnsKeys = true
 	f.gw, f.policies = gw, gw.Policies
-	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, limits: f.Limits, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
+	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, log: conf.Log, peers: f.others, membersChanged: make(chan struct{}, 1)}
 	f.owners.slowChanged = f.followSlow
 	f.Handle(countsTopic, answerCounts(gw.Policies))
 	pauses := pauseCarrier{fleet: f, pools: gw.Pools}

@@ -15,18 +15,15 @@ import (
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
 	"weir/internal/fleet/keyowner"
-	"weir/internal/fleet/permits"
-	"weir/limiter"
 )
 
 // ownerCarrier carries the messages of a keyowner.Node over the cluster's streams.
 type ownerCarrier struct {
 	name           string
 	policies       *policy.Registry
-	limits         *limiter.Fleet
 	log            *slog.Logger
-	members        func() []cluster.Member
-	membersChanged chan struct{} // has room for one
+	peers          func() []string // the other gateways that are up
+	membersChanged chan struct{}   // has room for one
 	joined         atomic.Bool
 	slowChanged    func(names []string) // receiver of each new verdict on slow gateways
 }
@@ -41,35 +38,14 @@ func (c *ownerCarrier) handler() cluster.StreamHandler {
 
 // join returns a channel that is closed once this gateway has its keys. Call step and dial next.
 func (c *ownerCarrier) join() <-chan struct{} {
-	peers, _ := c.peers()
-	done := c.policies.Owners.Join(c.name, peers, mono.Now())
+	done := c.policies.Owners.Join(c.name, c.peers(), mono.Now())
 	c.joined.Store(true)
 	c.followMembers()
+	c.policies.UseOwners()
 	return done
 }
 
-// peers returns the other gateways that are up and can own keys, and reports whether some are up that can't.
-func (c *ownerCarrier) peers() (names []string, hasOlder bool) {
-	for _, m := range c.members() {
-		switch {
-		case m.Self || m.State > cluster.Suspect:
-		case m.OwnsKeys:
-			names = append(names, m.Name)
-		default:
-			hasOlder = true
-		}
-	}
-	return names, hasOlder
-}
-
-func (c *ownerCarrier) followMembers() {
-	peers, hasOlder := c.peers()
-	c.policies.Owners.SetPeers(peers, mono.Now())
-
-	// An older gateway would not hear of what the owners grant, so all gateways share limits as it does.
-	c.policies.UseOwners(!hasOlder)
-	c.limits.AllowRest(!hasOlder)
-}
+func (c *ownerCarrier) followMembers() { c.policies.Owners.SetPeers(c.peers(), mono.Now()) }
 
 // idleBeat is the period of the wake-ups that an idle gateway has anyway.
 const idleBeat = 100 * time.Millisecond
@@ -171,10 +147,8 @@ func (f *Fleet) slow() []string {
 
 // ownerCandidates returns the gateways that this one dials. That includes lost ones, which may be on the other side of a partition.
 func (f *Fleet) ownerCandidates() (names []string) {
-	peers := f.Peers()
-	for _, m := range f.members() {
-		isPeer := slices.ContainsFunc(peers, func(p permits.Peer) bool { return p.Name == m.Name })
-		if isPeer && m.OwnsKeys && m.Name < f.conf.Name {
+	for _, m := range f.Peers() {
+		if m.Name < f.conf.Name {
 			names = append(names, m.Name)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"weir/internal/fleet/rpc"
 )
 
-// Older gateways don't serve these methods. They neither pause nor tell the others to.
 var (
 	announcePauses = rpc.JSONMethod[pool.PauseNotices, rpc.None]("pauses/announce")
 	listPauses     = rpc.JSONMethod[rpc.None, pool.PauseNotices]("pauses/list")

@@ -108,7 +108,7 @@ func (f *Fleet) Peers() (peers []permits.Peer) {
 	replaced := Successors(f.View(nil).Members)
 	for _, m := range members {
 		if !m.Self && m.State != cluster.Left && replaced[m.Name] == "" {
-			peers = append(peers, permits.Peer{Name: m.Name, Older: !m.Streams, Lost: m.State == cluster.Dead})
+			peers = append(peers, permits.Peer{Name: m.Name, Lost: m.State == cluster.Dead})
 		}
 	}
 	return peers

@@ -76,7 +76,7 @@ func (c *Charge) ask(i int, now mono.Time) (stoppedAt int) {
 	}
 
 	// The owner may hold back a call that isn't eager, so the request must hold no later units meanwhile.
-	p.eager = !p.contested && c.lastShared() > i && o.takesEager(p.key)
+	p.eager = !p.contested && c.lastShared() > i && o.hasOwner(p.key)
 	if p.eager {
 		c.askAhead(i, now)
 	} else {

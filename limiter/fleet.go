@@ -81,7 +81,6 @@ type Fleet struct {
 	looks    uint64      // at cells, by Step
 	stats    FleetStats
 
-	mayRest   bool
 	rest      time.Duration // after the last regular frame; 0: interval
 	recounted mono.Time     // when the members, or those heard, last changed
 }

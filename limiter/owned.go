@@ -201,7 +201,7 @@ func (o *owned) ask(p *step, now mono.Time) *keyowner.Waiter {
 func (o *owned) askAhead(p *step, now mono.Time) {
 	p.seats = o.terms.Permits
 	r, ok := o.request(p.key, p.tier, p.n, now)
-	if !ok || p.isPlaceholder() || !o.table.NeedsPeer(&r) || !o.takesEager(p.key) {
+	if !ok || p.isPlaceholder() || !o.table.NeedsPeer(&r) || !o.hasOwner(p.key) {
 		return
 	}
 	p.tentative = true
@@ -209,7 +209,7 @@ func (o *owned) askAhead(p *step, now mono.Time) {
 	p.call = o.ask(p, now)
 }
 
-func (o *owned) takesEager(k Key) bool { return o.table.TakesEager(keyowner.Key(k)) }
+func (o *owned) hasOwner(k Key) bool { return o.table.HasOwner(keyowner.Key(k)) }
 
 func (o *owned) isFlooded(p *step, now mono.Time) bool {
 	r, ok := o.request(p.key, p.tier, p.n, now)

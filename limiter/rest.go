@@ -17,13 +17,6 @@ const (
 	restAfter    = 5 * time.Second       // without a change of the members, or of who is heard
 )
 
-// AllowRest says whether all other nodes understand pauses between frames. Older ones would take them for a failure.
-func (f *Fleet) AllowRest(allowed bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.mayRest = allowed
-}
-
 // Rests reports whether the last regular frame has announced a pause.
 func (f *Fleet) Rests() bool {
 	f.mu.Lock()
@@ -35,7 +28,7 @@ func (f *Fleet) Rests() bool {
 func (f *Fleet) restFor(now mono.Time) time.Duration {
 	v := f.view()
 	isSteady := v.fresh == v.n && v.n == f.live() && v.keep == 1 && now.Sub(f.recounted) >= restAfter
-	if !f.mayRest || !isSteady || len(f.cells) > 0 {
+	if !isSteady || len(f.cells) > 0 {
 		return 0
 	}
 	for _, l := range f.limiters {

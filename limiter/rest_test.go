@@ -12,7 +12,6 @@ func restingCrew(t *testing.T) (c *crew, now mono.Time) {
 	c = newCrew(t, 20, Spec{Rate: Rate{N: 100, Per: time.Second, Burst: 100}}, Options{})
 	for i, f := range c.fleets {
 		f.retire(c.limiters[i])
-		f.AllowRest(true)
 	}
 	now = mono.Time(2 * restAfter)
 	c.run(0, now)
@@ -48,7 +47,6 @@ func TestWhatEndsARest(t *testing.T) {
 			t.Errorf("after %s, the node sent %d frames and waits for %v", name, len(frames), next.Sub(now))
 		}
 	}
-	f("an older node has joined", func(c *crew, _ mono.Time) { c.fleets[0].AllowRest(false) })
 	f("a limit uses gossip", func(c *crew, _ mono.Time) { c.fleets[0].register(c.limiters[0]) })
 	f("a change of the members", func(c *crew, now mono.Time) { c.fleets[0].Members([]uint64{nodeID(1), nodeID(2)}, nil, now) })
 }

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"weir/cluster"
 )
 
 // survey is what one gateway concludes from the latest reports.
@@ -108,7 +106,7 @@ func (s *survey) obstacle() string {
 			if slices.Contains(s.members, name) {
 				return s.dissent(name)
 			}
-			if p := s.peers[name]; p.Opening || p.err != nil && !errors.Is(p.err, errUnconfigured) && !errors.Is(p.err, cluster.ErrOld) {
+			if p := s.peers[name]; p.Opening || p.err != nil && !errors.Is(p.err, errUnconfigured) {
 				return "the gateway may have a Raft log, and " + s.problem(name)
 			}
 			return ""

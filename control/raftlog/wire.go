@@ -42,5 +42,5 @@ func ask(ctx context.Context, network Network, name, topic string, request, repl
 
 // undelivered reports whether an error of ask proves that no handler saw the request.
 func undelivered(err error) bool {
-	return errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrOld) || errors.Is(err, cluster.ErrNoHandler)
+	return errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoHandler)
 }

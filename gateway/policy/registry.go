@@ -266,14 +266,11 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	}
 }
 
-// UseOwners says whether every gateway of the fleet can own keys. If so, their owners decide shared rates and concurrency limits.
-func (g *Registry) UseOwners(use bool) {
+// UseOwners lets the owners of the keys decide shared rates and concurrency limits. Call it once the fleet has joined Owners.
+func (g *Registry) UseOwners() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if use == g.useOwners {
-		return
-	}
-	g.useOwners = use
+	g.useOwners = true
 	for _, v := range g.current.Load().variants {
 		g.shareLocked(v, mono.Now())
 	}

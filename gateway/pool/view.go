@@ -113,7 +113,7 @@ type QueueView struct {
 	Load      float64                      `json:"load" doc:"The pool's load, where 1 means full capacity."`
 	Shed      map[string]load.ShedView     `json:"shed,omitempty" doc:"Load shedding statistics for tenants that exceed their share, by priority."`
 	Forecast  predict.View                 `json:"forecast,omitzero" doc:"The prediction for an adaptive concurrency limit. Omitted if prediction is off."`
-	Overload  *OverloadView                `json:"overload,omitempty" doc:"Whether the pool is being limited, and why. Omitted if the limit is fixed, or if the coordinator runs an older release."`
+	Overload  *OverloadView                `json:"overload,omitempty" doc:"Whether the pool is being limited, and why. Omitted if the limit is fixed."`
 	Scope     string                       `json:"scope" doc:"The scope of the concurrency limit: cluster if gateways share permits, otherwise local."`
 	Share     string                       `json:"share" doc:"How the queue measures each tenant's fair share: requests (by request count) or time (by processing time)."`
 	Fleet     *FleetView                   `json:"fleet,omitempty" doc:"The state of the concurrency limit and queue shared by the fleet. Present only if the scope is cluster."`

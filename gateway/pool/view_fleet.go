@@ -22,7 +22,6 @@ type FleetView struct {
 	Depth       map[string]int `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
 	DelayMS     float64        `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
 	Problems    []string       `json:"problems,omitempty" doc:"Why some gateways are not sharing the concurrency limit, and how to fix it."`
-	Upgrading   []string       `json:"-"` // those of Problems that are about an older version
 	Culprits    []string       `json:"-"` // the gateway that each of Problems is about
 }
 
@@ -63,9 +62,6 @@ func (p *Pool) addSharing(v *QueueView) {
 	for _, problem := range shared.Problems() {
 		v.Fleet.Problems = append(v.Fleet.Problems, problem.Text)
 		v.Fleet.Culprits = append(v.Fleet.Culprits, problem.Peer)
-		if problem.Older {
-			v.Fleet.Upgrading = append(v.Fleet.Upgrading, problem.Text)
-		}
 	}
 	s := shared.Summary()
 	if s == nil {

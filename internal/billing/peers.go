@@ -45,7 +45,7 @@ func (b *Biller) others() []string {
 
 // isOlder reports whether a call failed because the gateway can't close months. It then has no documents either.
 func isOlder(err error) bool {
-	return errors.Is(err, cluster.ErrNoHandler) || errors.Is(err, cluster.ErrOld)
+	return errors.Is(err, cluster.ErrNoHandler)
 }
 
 // peer is the data directory of another gateway.

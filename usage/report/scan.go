@@ -19,7 +19,7 @@ const (
 	maxPage     = 16 << 20    // bytes
 )
 
-// scanMethod is queryMethod for answers of any size. Gateways that lack it are asked by queryMethod.
+// scanMethod is queryMethod for answers of any size.
 var scanMethod = rpc.Method[scanRequest, scanPage]{Topic: "usage/scan", Request: rpc.JSON[scanRequest](), Response: rpc.Gob[scanPage]()}
 
 // scanRequest has a query, or the Next of a page.
@@ -145,8 +145,6 @@ func (s *scans) fetch(ctx context.Context, name string, q usage.Query) ([]byte, 
 	for request := (scanRequest{Query: q}); ; {
 		page, err := rpc.Call(ctx, s.peers, scanMethod, name, request)
 		switch {
-		case errors.Is(err, rpc.ErrNoHandler):
-			return s.fetchFromOlder(ctx, name, q)
 		case err != nil:
 			return nil, err
 		case page.Refusal != "":
@@ -158,20 +156,4 @@ func (s *scans) fetch(ctx context.Context, name string, q usage.Query) ([]byte, 
 		}
 		request = scanRequest{Next: page.Next}
 	}
-}
-
-// fetchFromOlder asks a gateway that lacks scanMethod. It answers with at most MaxRows sums.
-func (s *scans) fetchFromOlder(ctx context.Context, name string, q usage.Query) ([]byte, error) {
-	a, err := rpc.Call(ctx, s.peers, queryMethod, name, q)
-	if err != nil {
-		return nil, err
-	}
-	if a.Refusal != "" {
-		return nil, Invalid(fmt.Sprintf("%s, which runs an older version: %s", name, a.Refusal))
-	}
-	p := newPacker()
-	for _, sum := range a.Sums {
-		p.add(sum)
-	}
-	return p.finish(), nil
 }

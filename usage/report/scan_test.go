@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/fleet/rpc"
 	"weir/usage"
 )
 
@@ -18,7 +17,7 @@ func TestScanCountsEachStoreOnce(t *testing.T) {
 		all := cluster{}
 		a := all.start("a", "", "")
 		paged := all.start("paged", "", "")
-		older := all.start("older", "", "")
+		all.start("plain", "", "")
 		broken := all.start("broken", "", "")
 
 		want := map[usage.Key]int64{{}: 2}
@@ -31,7 +30,6 @@ func TestScanCountsEachStoreOnce(t *testing.T) {
 			}
 			return nil
 		}
-		older.handlers[scanMethod.Topic] = func(context.Context, []byte) ([]byte, error) { return nil, rpc.ErrNoHandler }
 		broken.scans.local.Scan = func(_ context.Context, _ usage.Query, visit func(usage.Sum)) error {
 			visit(usage.Sum{Counts: usage.Counts{Requests: 1000}})
 			return errors.New("half-way")

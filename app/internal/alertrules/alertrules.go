@@ -233,9 +233,6 @@ func (r *Rules) counts(conf *config.Config) {
 	}
 }
 
-// upgradeTakes is how long versions may be mixed without an alert.
-const upgradeTakes = 30 * time.Minute
-
 func (r *Rules) settles(after time.Duration) {
 	now := mono.Now()
 	for _, u := range r.from.Gateway.Policies.Unsettled(now) {

@@ -46,7 +46,6 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
 	affected := map[string][]string{}
 	culprits := map[string]string{}
-	waits := map[string]time.Duration{}
 	for _, q := range queues {
 		if q.Fleet == nil {
 			continue
@@ -57,13 +56,10 @@ func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
 				culprits[problem] = q.Fleet.Culprits[i]
 			}
 		}
-		for _, problem := range q.Fleet.Upgrading {
-			waits[problem] = upgradeTakes
-		}
 	}
 	for _, problem := range slices.Sorted(maps.Keys(affected)) {
 		labels := alerts.Labels{"cause": fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(problem)))}
-		c := r.add(finding.PermitsUnshared, max(after, waits[problem]), labels,
+		c := r.add(finding.PermitsUnshared, after, labels,
 			"%s. This affects %s", strings.TrimSuffix(problem, "."), namePools(affected[problem]))
 		c.Related = map[string][]string{"peer": {culprits[problem]}}
 	}

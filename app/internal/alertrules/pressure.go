@@ -33,14 +33,10 @@ func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after
 		return
 	}
 	for _, peer := range peers {
-		switch labels := (alerts.Labels{"peer": peer.Name}); {
-		case peer.Lost:
-			r.add(finding.BandwidthUnshared, after, labels,
+		if peer.Lost {
+			r.add(finding.BandwidthUnshared, after, alerts.Labels{"peer": peer.Name},
 				"gateway %s has crashed or is unreachable. If it is still serving requests, it can use the full bandwidth limit by itself: "+
 					"check that it is running and reachable", peer.Name)
-		case peer.Older:
-			r.add(finding.BandwidthUnshared, upgradeTakes, labels,
-				"gateway %s runs an older version of weir, which does not share the bandwidth limit: upgrade it", peer.Name)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"weir/gateway/pace"
-	"weir/gateway/pool"
 	"weir/internal/fleet/permits"
 )
 
@@ -19,7 +18,7 @@ func TestUnreportedLoad(t *testing.T) {
 }
 
 func TestUnsharedBandwidth(t *testing.T) {
-	peers := []permits.Peer{{Name: "well"}, {Name: "gone", Lost: true}, {Name: "old", Older: true}}
+	peers := []permits.Peer{{Name: "well"}, {Name: "gone", Lost: true}}
 	var r Rules
 	r.unsharedBandwidth([]pace.View{{Rule: "local"}}, peers, time.Minute)
 	if got := summaries(&r); len(got) > 0 {
@@ -28,21 +27,12 @@ func TestUnsharedBandwidth(t *testing.T) {
 	edited := pace.View{Rule: "files", Scope: "cluster", Unshared: "the rule has different rates on b"}
 	r.unsharedBandwidth([]pace.View{edited, edited}, peers, time.Minute)
 	got := summaries(&r)
-	for i, want := range []string{"because the rule has different rates on b", "gone has crashed", "old runs an older version"} {
-		if len(got) != 3 || !strings.Contains(got[i], want) {
+	for i, want := range []string{"because the rule has different rates on b", "gone has crashed"} {
+		if len(got) != 2 || !strings.Contains(got[i], want) {
 			t.Fatalf("got %q, want %q at %d", got, want, i)
 		}
 	}
-	if r.found[1].After != time.Minute || r.found[2].After != upgradeTakes {
-		t.Errorf("the alerts begin after %v and %v", r.found[1].After, r.found[2].After)
-	}
-}
-
-func TestUpgradeMayTakeItsTime(t *testing.T) {
-	older := []string{"b is older"}
-	var r Rules
-	r.unsharedPermits([]pool.QueueView{{Pool: "p", Fleet: &pool.FleetView{Problems: older, Upgrading: older}}}, time.Minute)
-	if len(r.found) != 1 || r.found[0].After != upgradeTakes {
-		t.Errorf("got %+v", r.found)
+	if r.found[1].After != time.Minute {
+		t.Errorf("the alert begins after %v, want a minute", r.found[1].After)
 	}
 }

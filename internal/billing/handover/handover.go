@@ -45,12 +45,8 @@ type offer struct {
 	Held  books.Journals // These records are in its file.
 }
 
-var (
-	// ErrNoReceiver means that this gateway has no peers, or that all of them are stopping or have no usage.db.
-	ErrNoReceiver = errors.New("no other gateway can take the usage")
-	// ErrOlderPeer means that a peer runs a release without handovers.
-	ErrOlderPeer = errors.New("a peer runs an older release")
-)
+// ErrNoReceiver means that this gateway has no peers, or that all of them are stopping or have no usage.db.
+var ErrNoReceiver = errors.New("no other gateway can take the usage")
 
 // Peers is the cluster.
 type Peers interface {
@@ -147,11 +143,6 @@ func (h *Handover) findReceivers(ctx context.Context) (receivers []string, held 
 	held = books.Journals{}
 	var failures error
 	for i, name := range names {
-		// The reports of release c28d375 would count a part twice once this gateway is back, and this call can't tell it
-		// from the later releases without handovers.
-		if errors.Is(errs[i], rpc.ErrNoHandler) || errors.Is(errs[i], cluster.ErrOld) {
-			return nil, nil, fmt.Errorf("%w: %s", ErrOlderPeer, name)
-		}
 		// A peer that has left since the call was stopping too.
 		if errs[i] != nil && slices.Contains(h.options.Peers.Running(), name) {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", name, errs[i]))

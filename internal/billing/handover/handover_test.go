@@ -174,16 +174,6 @@ func TestNoReceiver(t *testing.T) {
 	}
 }
 
-func TestOlderPeerPreventsTheHandover(t *testing.T) {
-	f := fleet{}
-	b := f.start(t, "b")
-	clear(f.start(t, "c").handlers)
-	if err := f.start(t, "a", "a1").leave(); !errors.Is(err, ErrOlderPeer) {
-		t.Errorf("got %v", err)
-	}
-	b.has()
-}
-
 func TestFailedOfferIsReported(t *testing.T) {
 	f := fleet{}
 	f.start(t, "b").handover.options.Held = func(context.Context, ...string) (books.Journals, error) {

@@ -33,7 +33,7 @@ type copies struct {
 // plansToJoin reports whether a peer waits for copies before it takes keys.
 func (l *Link) plansToJoin() bool {
 	s := &l.status
-	return l.live() && s.takesCopies && (s.role == joining || (s.role == standby && s.plansChange))
+	return l.live() && (s.role == joining || (s.role == standby && s.plansChange))
 }
 
 // plan says which role this gateway wants. It takes it once the copies have been made, or at the given time.
@@ -152,7 +152,7 @@ func (r *rounds) possibleOwners(slot int) (heirs []*Link) {
 	}
 	someStay := bar > 0
 	for _, l := range r.node.links {
-		mayOwn := l.plansToJoin() || (someStay && l.isMember() && l.status.takesCopies)
+		mayOwn := l.plansToJoin() || (someStay && l.isMember())
 		if mayOwn && l.rank(slot) >= bar {
 			heirs = append(heirs, l)
 		}

@@ -1,9 +1,6 @@
 package keyowner
 
-import (
-	"weir/internal/base/mono"
-	"weir/internal/fleet/lateness"
-)
+import "weir/internal/base/mono"
 
 // This file is the side of the gateway at which a request arrives.
 
@@ -20,7 +17,7 @@ type Request struct {
 	Tentative bool
 
 	// Eager says that the request asks for several limits at once. It doesn't wait for the outcome of other tentative charges,
-	// which could form a cycle, but gets Soon. It should then refund its later limits and take them in order. See TakesEager.
+	// which could form a cycle, but gets Soon. It should then refund its later limits and take them in order.
 	Eager bool
 
 	// Strict says that the request is refused with Soon if the owner doesn't answer in time.
@@ -213,13 +210,12 @@ func (t *Table) Ask(r *Request) *Waiter {
 	return w
 }
 
-// TakesEager reports whether a key's owner knows Request.Eager. One of release f0d251f doesn't.
-func (t *Table) TakesEager(k Key) bool {
+// HasOwner reports whether a key has an owner now.
+func (t *Table) HasOwner(k Key) bool {
 	n := t.node
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	owner := n.rounds.slots.of(k).owner
-	return owner == n.self || (owner != nil && owner.status.lateness != lateness.Unknown)
+	return n.rounds.slots.of(k).owner != nil
 }
 
 func (w *Waiter) operation() operation {

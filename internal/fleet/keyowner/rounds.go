@@ -50,7 +50,6 @@ type status struct {
 
 	lateness lateness.State
 
-	takesCopies bool // false for older releases
 	plansChange bool // whether it will give up its keys, or return from standby
 	owesCopies  bool // whether the receiver must wait for its copies before taking keys
 }
@@ -89,7 +88,6 @@ type rounds struct {
 func newRounds(n *Node) rounds {
 	r := rounds{node: n, expectUntil: mono.Never, peersSince: mono.Never, joined: make(chan struct{}), left: make(chan struct{})}
 	r.own.lateness = lateness.Prompt
-	r.own.takesCopies = true
 	r.next = serving
 	return r
 }

@@ -106,10 +106,8 @@ func (r *rounds) endSlice(now mono.Time) {
 // resumeScan lets a step run the next slice, if that is due.
 func (r *rounds) resumeScan(now mono.Time) {
 	isBehind := func(l *Link) bool { return l.openSlices >= slicesAhead }
-	isOlder := func(l *Link) bool { return l.takesPart() && !l.status.takesCopies } // Its requests wait for the round's end.
-	isAwaited := r.own.phase == moving || (r.own.phase == recalling && slices.ContainsFunc(r.node.links, isOlder))
 	switch {
-	case !r.scanning || isAwaited:
+	case !r.scanning || r.own.phase == moving:
 		r.scanning = false
 	case now < r.nextSlice:
 	case r.nextSlice == 0 || slices.ContainsFunc(r.node.links, isBehind): // The first step after a slice knows when it has ended.

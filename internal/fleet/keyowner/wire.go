@@ -69,13 +69,11 @@ const flagEager = flagHurry
 // flagStrict is Request.Strict. It shares its bit with a flag that only refunds have.
 const flagStrict = flagCredit
 
-// The flags of a status. Release f0d251f ignores them, and sends none.
+// The flags of a status.
 const (
-	statusLateness = 3 // mask of a lateness.State
-	statusStandby  = 4
-
-	// Release c18e349 ignores these too.
-	statusTakesCopies = 8
+	statusLateness    = 3 // mask of a lateness.State
+	statusStandby     = 4
+	statusTakesCopies = 8 // always set, because 0.9.0 sends no copies without it
 	statusPlansChange = 16
 	statusOwesCopies  = 32
 )
@@ -152,7 +150,7 @@ func (e *encoder) put(r *record) {
 	case kindStatus:
 		s := &r.status
 		flags := uint8(s.lateness) | flagIf(s.role == standby, statusStandby)
-		flags |= flagIf(s.takesCopies, statusTakesCopies) | flagIf(s.plansChange, statusPlansChange)
+		flags |= statusTakesCopies | flagIf(s.plansChange, statusPlansChange)
 		flags |= flagIf(s.owesCopies, statusOwesCopies)
 		e.b = append(e.b, byte(r.kind), flags, byte(min(s.role, leaving)), byte(s.phase))
 		e.varints(int64(s.round), int64(s.members), int64(s.view), int64(s.suspect), int64(s.age))
@@ -292,7 +290,6 @@ func (d *decoder) readStatus(s *status, flags uint8) {
 	s.age = time.Duration(d.number(0, maxSpan))
 	d.require(s.role <= leaving && s.phase <= ready)
 	s.lateness = lateness.State(flags & statusLateness)
-	s.takesCopies = flags&statusTakesCopies != 0
 	s.plansChange = flags&statusPlansChange != 0
 	s.owesCopies = flags&statusOwesCopies != 0
 	if flags&statusStandby != 0 {

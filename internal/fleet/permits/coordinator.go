@@ -239,7 +239,7 @@ func (c *coordinator) missing() (names []string) {
 		return slices.ContainsFunc(c.sessions, func(s *session) bool { return s.name == name && s.link != nil })
 	}
 	for _, p := range c.node.peers {
-		if p.takesPart() && !heard(p.Name) {
+		if !p.Lost && !heard(p.Name) {
 			names = append(names, p.Name)
 		}
 	}

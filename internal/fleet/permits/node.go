@@ -26,12 +26,9 @@ type Node struct {
 
 // Peer is another gateway of the cluster.
 type Peer struct {
-	Name  string
-	Older bool // it doesn't know this protocol
-	Lost  bool // it has crashed or is cut off
+	Name string
+	Lost bool // it has crashed or is cut off
 }
-
-func (p Peer) takesPart() bool { return !p.Older && !p.Lost }
 
 // Send is a message for a link. If Message is nil, the link is to be closed after its earlier messages.
 type Send struct {
@@ -102,7 +99,7 @@ func (n *Node) Candidates() (names []string) {
 	defer n.mu.Unlock()
 	for _, p := range n.peers {
 		mayCoordinate := p.Name < n.name || n.outranks(p.Name, n.name)
-		if p.takesPart() && mayCoordinate && !n.left {
+		if !p.Lost && mayCoordinate && !n.left {
 			names = append(names, p.Name)
 		}
 	}

@@ -63,9 +63,3 @@ func (led *ledger) spare(hardLimit int) int {
 	}
 	return max(0, hardLimit-max(led.queue.Limit(), led.running))
 }
-
-// isByGroup reports whether all members can report path groups. An older member reports whole routes, and the controller would
-// exempt a route for its quick paths while it limits the same requests at the other members.
-func (led *ledger) isByGroup() bool {
-	return !slices.ContainsFunc(led.holders, func(h *holder) bool { return h.session.link != nil && !h.settings.ByGroup })
-}

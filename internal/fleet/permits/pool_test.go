@@ -181,26 +181,6 @@ func TestRenamedPoolIsReported(t *testing.T) {
 	})
 }
 
-func TestOlderGatewayIsNoCandidate(t *testing.T) {
-	simulate(t, 1, fixed(20), ms, func(w *world) {
-		n := NewNode("b")
-		p := n.Share("api", shaping.NewGate(shaping.GateConfig{}), nil, w.settings, 0)
-		n.SetPeers([]Peer{{Name: "a", Older: true}})
-		for at := range 3 {
-			n.Step(w.now().Add(time.Duration(at) * tickEvery))
-		}
-		select {
-		case <-n.Ready():
-		default:
-			t.Error("the node waits for the older gateway")
-		}
-		if _, free := p.gate.TryEnter(); !free || len(n.Candidates()) > 0 {
-			t.Errorf("has a permit: %v; candidates: %v", free, n.Candidates())
-		}
-		wantProblem(t, &gateway{name: "b", pool: p}, "a runs an older version")
-	})
-}
-
 func TestAdaptiveLimitKeepsItsBounds(t *testing.T) {
 	for workers, want := range map[int]int{4: 12, 100: 30} {
 		settings := adaptive(shaping.Gradient)

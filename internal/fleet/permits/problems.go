@@ -9,9 +9,8 @@ import (
 
 // Problem is a reason why a gateway doesn't share permits.
 type Problem struct {
-	Text  string
-	Peer  string // name of that gateway
-	Older bool   // the gateway is of an older version, which is usual during an upgrade
+	Text string
+	Peer string // name of that gateway
 }
 
 // Problems says which gateways don't share the pool's permits with this one, why, and what to do. The sentences don't name the
@@ -23,14 +22,10 @@ func (p *Pool) Problems() (problems []Problem) {
 	say := func(peer, text string) { problems = append(problems, Problem{Text: peer + " " + text, Peer: peer}) }
 	var lost []string
 	for _, peer := range n.peers {
-		switch {
-		case peer.Lost:
+		if peer.Lost {
 			lost = append(lost, peer.Name)
 			say(peer.Name, "has crashed or is unreachable. If it is still serving requests, "+
 				"it does not share the concurrency limit: check that it is running and reachable")
-		case peer.Older:
-			say(peer.Name, "runs an older version of weir that does not share concurrency limits: upgrade it")
-			problems[len(problems)-1].Older = true
 		}
 	}
 	s := p.Summary()

@@ -38,7 +38,7 @@ type Settings struct {
 	// Release c18e349 ignores these fields. It compares MaxLength, so that keeps the value that it would send.
 	Length   int           `json:"length,omitzero"`    // replaces MaxLength
 	LongWait time.Duration `json:"long_wait,omitzero"` // see shaping.GateConfig
-	ByGroup  bool          `json:"by_group,omitzero"`  // whether the member can report path groups in place of routes
+	ByGroup  bool          `json:"by_group,omitzero"`  // true for an adaptive limit; only 0.9.0 reads it
 
 	Signals shaping.LoadConfig `json:"signals"`
 	Shed    shaping.ShedConfig `json:"shed"` // with Rate 0, nothing is shed
@@ -122,8 +122,8 @@ type Summary struct {
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 	Hold      time.Duration      `json:"hold,omitzero"`    // see shaping.Dispatcher.HoldTime
 
-	LongWait   bool `json:"long_wait,omitzero"`    // whether the long wait applies; older coordinators never say so
-	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit; older coordinators never say so
+	LongWait   bool `json:"long_wait,omitzero"`    // whether the long wait applies
+	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit
 
 	Tolerance shaping.Tolerance `json:"tolerance,omitzero"`
 
@@ -132,8 +132,8 @@ type Summary struct {
 	ManyCrowding [shaping.Bands]bool     `json:"many_crowding,omitzero"`
 	Work         work.Summary            `json:"work,omitzero"`
 
-	Overload overload.Status `json:"overload,omitzero"` // zero if the limit is fixed, or the coordinator is older
-	ByGroup  bool            `json:"by_group,omitzero"` // whether members should report path groups; older coordinators never say so
+	Overload overload.Status `json:"overload,omitzero"` // zero if the limit is fixed
+	ByGroup  bool            `json:"by_group,omitzero"` // whether members should report path groups
 	Spare    int             `json:"spare,omitzero"`    // requests of exempt routes that each gateway may run without a permit
 
 	Learned  shaping.Learned `json:"learned,omitzero"`

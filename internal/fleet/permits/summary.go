@@ -191,7 +191,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	}
 	if led.estimator != nil {
 		s.Spare = led.spare(stats.HardLimit) / max(1, s.Gateways)
-		s.ByGroup = led.isByGroup()
+		s.ByGroup = true
 	}
 	s.Work = s.Work.Heaviest(work.Listed)
 	slices.Sort(s.Differing)

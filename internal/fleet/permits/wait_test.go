@@ -24,21 +24,3 @@ func TestFleetHasTheLongWaitOnlyIfEachMemberDoes(t *testing.T) {
 		}
 	}
 }
-
-func TestFleetReportsPathGroupsOnlyIfEachMemberCan(t *testing.T) {
-	linked := &session{link: &Link{}}
-	current := &holder{session: linked, settings: Settings{ByGroup: true}}
-	for name, c := range map[string]struct {
-		member *holder
-		want   bool
-	}{
-		"the same release":    {current, true},
-		"an older release":    {&holder{session: linked}, false},
-		"a lost older member": {&holder{session: &session{}}, true},
-	} {
-		led := ledger{holders: []*holder{current, c.member}}
-		if got := led.isByGroup(); got != c.want {
-			t.Errorf("with %s, isByGroup is %v, want %v", name, got, c.want)
-		}
-	}
-}

@@ -27,11 +27,7 @@ const (
 	lookEvery   = 5 * time.Second         // at a database that has a warning
 )
 
-var (
-	tablesMethod = rpc.JSONMethod[rpc.None, usedTables]("usage/tables")
-	// Gateways that lack tablesMethod tell their database's ID in their status.
-	olderStatusMethod = rpc.JSONMethod[rpc.None, struct{ Books string }]("usage/status")
-)
+var tablesMethod = rpc.JSONMethod[rpc.None, usedTables]("usage/tables")
 
 // usedTables is the content of tablesFile.
 type usedTables struct {
@@ -117,11 +113,7 @@ func (k *tableKeeper) askPeers(ctx context.Context) (all []postgres.Place) {
 	var calls sync.WaitGroup
 	for i, name := range names {
 		calls.Go(func() {
-			var err error
-			if answers[i], err = rpc.Call(ctx, k.fleet, tablesMethod, name, rpc.None{}); err != nil {
-				status, _ := rpc.Call(ctx, k.fleet, olderStatusMethod, name, rpc.None{}) // a silent gateway tells nothing
-				answers[i].ID = status.Books
-			}
+			answers[i], _ = rpc.Call(ctx, k.fleet, tablesMethod, name, rpc.None{}) // a silent gateway tells nothing
 		})
 	}
 	calls.Wait()

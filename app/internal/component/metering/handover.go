@@ -72,8 +72,6 @@ func (m *Metering) giveUsage(timeout time.Duration) {
 	switch {
 	case errors.Is(err, handover.ErrNoReceiver):
 		m.process.Log.Debug("this gateway's usage stays only in its data directory", "why", err)
-	case errors.Is(err, handover.ErrOlderPeer):
-		m.process.Log.Info("this gateway's usage stays only in its data directory", "why", err)
 	case err != nil:
 		m.process.Log.Warn("some usage was not handed over, so reports lack it until this gateway returns or you run weir usage import",
 			"error", err)

@@ -32,7 +32,6 @@ type poolLoad struct {
 	DemandForecast *float64 `json:"demand_forecast,omitempty"`
 
 	Shedding map[string]float64 `json:"shedding,omitempty"` // the fleet's requests per second, by priority
-	isOlder  bool               // whether the gateway reports only the odds of load shedding
 }
 
 func backpressureCommand() *cobra.Command {
@@ -78,7 +77,6 @@ func fetchOverload(cmd *cobra.Command, gw *apiFlags) (*overloadReport, error) {
 	r.Bandwidth = append([]pace.View{}, section.Shaping...)
 	for _, p := range pools {
 		one := poolLoad{QueueView: p.Queue, Demand: p.Demand, DemandForecast: p.DemandForecast, Shedding: p.Shedding}
-		one.isOlder = len(p.Endpoints) > 0 && p.Endpoints[0].Verdict == ""
 		r.Pools = append(r.Pools, one)
 	}
 	for _, p := range policies {
@@ -165,8 +163,6 @@ func (p *poolLoad) row() []any {
 	for _, priority := range []string{"critical", "high", "normal", "low"} {
 		if rate := p.Shedding[priority]; rate > 0 {
 			shedding = append(shedding, decimal(rate)+"/s "+priority)
-		} else if share := p.Shed[priority].Probability; share > 0 && p.isOlder {
-			shedding = append(shedding, percentage(share)+" of "+priority)
 		}
 	}
 	forecast := "-"

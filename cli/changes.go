@@ -28,7 +28,7 @@ Times are local. Rows without an ID are events on this gateway, such as reloads.
 			if limit < 1 {
 				return usageError{errors.New("changes: --limit must be at least 1")}
 			}
-			reply, err := sendRecent(cmd.Context(), &gw, api.ListChanges, api.ChangesQuery{Limit: api.Limit(limit), Only: only})
+			reply, err := send(cmd.Context(), &gw, api.ListChanges, api.ChangesQuery{Limit: api.Limit(limit), Only: only})
 			if err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func changesShowCommand() *cobra.Command {
 		Use: "show N", Short: "Show a change with its old and new values", Args: changeNumber(&id), Example: "  weir changes show 3",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			reply, err := sendRecent(cmd.Context(), &gw, api.GetChange, api.ChangePath{ID: id})
+			reply, err := send(cmd.Context(), &gw, api.GetChange, api.ChangePath{ID: id})
 			if err != nil {
 				return err
 			}

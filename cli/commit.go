@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"weir/config"
@@ -22,10 +21,7 @@ const (
 	dryRunDone  = "dry run: nothing was changed"
 )
 
-var (
-	errNoChanges      = errors.New("this gateway's version does not support change history: upgrade the gateway")
-	errNothingChanged = errors.New("nothing was changed")
-)
+var errNothingChanged = errors.New("nothing was changed")
 
 // verb says what a commit does to an item.
 func verb(item overlay.Item) string {
@@ -40,7 +36,7 @@ type commitReply = api.Reply[*overlay.Result]
 
 // commit sends a write to the history of changes. Its errors say whether anything may have changed.
 func commit[In any](ctx context.Context, f *apiFlags, e api.Endpoint[In, *overlay.Result], request In, dryRun bool) (commitReply, error) {
-	reply, err := sendRecent(ctx, f, e, request)
+	reply, err := send(ctx, f, e, request)
 	switch {
 	case errors.As(err, new(config.Faults)):
 		err = errors.Join(err, errNothingChanged)
@@ -54,18 +50,6 @@ func commit[In any](ctx context.Context, f *apiFlags, e api.Endpoint[In, *overla
 func lostReply(err error) bool {
 	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	return ended || errors.Is(err, context.DeadlineExceeded) || system.IsReset(err)
-}
-
-// sendRecent is send for an endpoint that came with the history of changes. An older gateway gives errNoChanges.
-func sendRecent[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {
-	reply, err := send(ctx, f, e, request)
-	if api.HasStatus(err, http.StatusNotFound) {
-		index, _ := send(ctx, f, api.Index, api.None{}) // any response will do
-		if bytes.HasPrefix(index.Body, []byte("weir ")) && !bytes.Contains(index.Body, []byte(api.ListChanges.Path())) {
-			err = errNoChanges
-		}
-	}
-	return reply, err
 }
 
 // revision is a commit that a gateway has made. An id of 0 means that nothing was committed.

@@ -25,8 +25,7 @@ func policiesApplyCommand() *cobra.Command {
 File order does not matter, and the command is safe to repeat. Policies are deleted only with --prune.
 All files are applied as one change. If a file is invalid, its errors are shown with line and column,
 nothing is applied, and the exit code is 1.
-Gateways that share a control store receive the change once. In a cluster without one, add --local.
-Older gateways without change history receive one policy at a time.`,
+Gateways that share a control store receive the change once. In a cluster without one, add --local.`,
 		Example: `  weir policies apply -f policies/
   weir policies apply -f policies/ --prune --dry-run
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
@@ -86,15 +85,11 @@ func (b *policyBatch) apply(ctx context.Context, gw *apiFlags, out io.Writer, pr
 
 	// The dry run also brings the gateway up to date with its store.
 	o, err := commit(ctx, gw, api.ApplyChanges, api.Changes{Commit: api.Commit{DryRun: true}, Body: body}, true)
-	switch old := errors.Is(err, errNoChanges); {
-	case len(b.unread) > 0 && (old || err == nil):
-		return errNothingChanged
-	case old && (b.dryRun || b.prune):
-		return fmt.Errorf("%w, or apply without --dry-run and --prune", err)
-	case old:
-		return (&applier{gw: gw, out: out, warnings: b.warnings, prefix: prefix}).run(ctx, b.sources)
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if len(b.unread) > 0 {
+		return errNothingChanged
 	}
 
 	earlier := slices.IndexFunc(b.made, func(m madeCommit) bool { return m.knownTo(ctx, gw) })

@@ -102,19 +102,18 @@ func script(t *testing.T, answers map[string][]string) (admin string, asked *[]s
 	return srv.URL, asked
 }
 
-// oldGateway is a script without /api/v1/changes. Finding that out takes two calls.
-func oldGateway(t *testing.T, answers map[string][]string) (admin string, asked *[]string) {
-	answers["POST "+api.ListChanges.Path()], answers["GET /"] = []string{"404"}, []string{"200 weir 0.1.0"}
+// oneAtATime is a script that finds every change too large. Finding that out takes two calls.
+func oneAtATime(t *testing.T, answers map[string][]string) (admin string, asked *[]string) {
+	answers["POST "+api.ListChanges.Path()] = []string{"200 {}", "413"}
 	return script(t, answers)
 }
 
-func TestOldGatewayIsNotChangedByMistake(t *testing.T) {
+func TestApplyOnlyChecksBesideAnUnreadableFile(t *testing.T) {
 	dir := filepath.Dir(write(t, "name: a"))
-	for flag, want := range map[string]error{"--dry-run": errNoChanges, "--prune": errNoChanges, "--file=none": errNothingChanged} {
-		admin, asked := oldGateway(t, map[string][]string{})
-		if _, err := weir("policies", "apply", "-f", dir, flag, "--admin", admin); err == nil || !strings.Contains(err.Error(), want.Error()) || len(*asked) != 2 {
-			t.Errorf("%s: %v after %q", flag, err, *asked)
-		}
+	admin, asked := script(t, map[string][]string{"POST " + api.ListChanges.Path(): {"200 {}"}})
+	_, err := weir("policies", "apply", "-f", dir, "--file=none", "--admin", admin)
+	if err == nil || !strings.Contains(err.Error(), errNothingChanged.Error()) || len(*asked) != 1 {
+		t.Errorf("got %v after %q, want only a dry run", err, *asked)
 	}
 }
 
@@ -137,8 +136,9 @@ func TestApplyMeetsOthers(t *testing.T) {
 	const get, put, post = "GET /api/v1/policies/a%20b", "PUT /api/v1/policies/a%20b", "POST /api/v1/policies"
 	f := func(want, wantErr string, calls int, answers map[string][]string) {
 		t.Helper()
-		admin, asked := oldGateway(t, answers)
+		admin, asked := oneAtATime(t, answers)
 		out, err := weir("policies", "apply", "-f", path, "--admin", admin)
+		_, out, _ = strings.Cut(out, "applied one at a time\n")
 		if strings.Join(strings.Fields(out), " ") != want || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) || len(*asked)-2 != calls {
 			t.Errorf("%v: %q, %v, want %q, %q", *asked, out, err, want, wantErr)
 		}

@@ -36,7 +36,7 @@ The numbers of the routes cover all gateways, for the last 30 seconds. To follow
 			if r.Routes, err = call(cmd.Context(), &gw, api.ListRoutes, api.None{}); err != nil {
 				return err
 			}
-			if r.ListenersView, err = callOptional(cmd.Context(), &gw, api.ListListeners, api.None{}); err != nil {
+			if r.ListenersView, err = call(cmd.Context(), &gw, api.ListListeners, api.None{}); err != nil {
 				return err
 			}
 			if asJSON {

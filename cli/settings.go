@@ -87,10 +87,8 @@ func settingLine(s config.Setting) string {
 }
 
 func gatewaySettings(ctx context.Context, gw *apiFlags) (settings []config.Setting, err error) {
-	reply, err := sendRecent(ctx, gw, api.ListSources, api.None{})
-	if errors.Is(err, errNoChanges) {
-		return nil, errors.New("this gateway's version does not report where its settings come from: run weir config on the gateway's configuration file")
-	} else if err != nil {
+	reply, err := send(ctx, gw, api.ListSources, api.None{})
+	if err != nil {
 		return nil, err
 	}
 	d := json.NewDecoder(bytes.NewReader(reply.Body))

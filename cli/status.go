@@ -83,10 +83,10 @@ If admin.tokens is set, everything except readiness requires a token.`,
 // failLevels are the values of --fail-on.
 var failLevels = map[string]int{"notice": overview.Notable, "problem": overview.Serious}
 
-// extraWarnings returns the warnings that the gateway's problems may lack. An older gateway's problems have no kinds, and a
-// current one takes a moment to turn a warning into a problem.
+// extraWarnings returns the warnings that the gateway's problems may lack. A gateway takes a moment to turn a warning
+// into a problem.
 func (r *statusReport) extraWarnings() []string {
-	if len(r.Problems) == 0 || r.Problems[0].Kind == "" {
+	if len(r.Problems) == 0 {
 		return r.Warnings
 	}
 	return r.unlisted
@@ -146,7 +146,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	}
 	r.Pools = pools
 
-	status, err := callOptional(ctx, gw, api.GetStatus, api.None{})
+	status, err := call(ctx, gw, api.GetStatus, api.None{})
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.grouped = status.Grouped
 	r.Tenants = status.Tenants
 
-	routes, err := callOptional(ctx, gw, api.ListRoutes, api.None{})
+	routes, err := call(ctx, gw, api.ListRoutes, api.None{})
 	if err != nil {
 		return err
 	}
@@ -166,20 +166,20 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 		}
 	}
 
-	store, err := callOptional(ctx, gw, api.GetControl, api.ControlQuery{Local: true})
+	store, err := call(ctx, gw, api.GetControl, api.ControlQuery{Local: true})
 	if err != nil {
 		return err
 	}
 	r.addStore(store)
 
-	sinks, err := callOptional(ctx, gw, api.GetSinks, api.None{})
+	sinks, err := call(ctx, gw, api.GetSinks, api.None{})
 	if err != nil {
 		return err
 	}
 	r.Sinks = sinks.Sinks
 	r.Warnings = append(r.Warnings, sinks.Warnings...)
 
-	redis, err := callOptional(ctx, gw, api.GetRedis, api.None{})
+	redis, err := call(ctx, gw, api.GetRedis, api.None{})
 	if err != nil || !redis.Enabled {
 		return err
 	}
@@ -216,13 +216,4 @@ func (r *statusReport) fetchReadiness(ctx context.Context, gw *apiFlags) error {
 	}
 	r.Ready = true
 	return nil
-}
-
-// callOptional is call, but returns the zero value if an older gateway lacks the endpoint.
-func callOptional[In, Out any](ctx context.Context, gw *apiFlags, e api.Endpoint[In, Out], request In) (Out, error) {
-	response, err := call(ctx, gw, e, request)
-	if api.HasStatus(err, http.StatusNotFound) {
-		return response, nil
-	}
-	return response, err
 }

@@ -68,8 +68,8 @@ func TestStatusBeginsWithItsVerdict(t *testing.T) {
 	f(statusReport{Note: "pass a token"}, "The gateway is ready.\npass a token\n")
 	f(statusReport{Headline: "All is well", Problems: []overview.Problem{{Text: "acme has used up its quota", Routine: true}}},
 		"No action is needed. The gateway is ready.\nnotice: acme has used up its quota.")
-	f(statusReport{ // An older gateway's problems have no kinds.
-		Warnings: []string{"the disk is full", "the disk is full", "redis timed out"},
+	f(statusReport{
+		unlisted: []string{"the disk is full", "the disk is full", "redis timed out"},
 		Problems: []overview.Problem{{Level: overview.Serious, Text: "Redis is failing"}},
 	}, "Needs attention: 1 problem, 2 warnings. The gateway is ready.\nproblem: Redis is failing.\n"+
 		"warning: the disk is full\nwarning: redis timed out")

@@ -65,7 +65,7 @@ func (h *Health) differsFrom(other *Health) bool {
 // fileMissingFrom returns a file that h's gateway lacks and one of the others has, or the zero value. It prefers an overdue one.
 // h may be nil.
 func fileMissingFrom(h *Health, others map[string]*Health) (found MissingFile) {
-	if h == nil || h.Uptime == 0 { // Older releases don't list their files.
+	if h == nil {
 		return found
 	}
 	for _, node := range slices.Sorted(maps.Keys(others)) {

@@ -35,7 +35,7 @@ func (f *facts) judgeGateways() {
 			f.add(finding.GatewayDown, labels, m.Since, leftOut, checkAddress)
 		case isSilent && !m.Slow:
 			f.add(finding.GatewaySilent, labels, time.Time{},
-				"The gateway is slow or runs an older version, or its TCP port "+m.Address.String()+" is unreachable", leftOut, checkAddress)
+				"The gateway is slow, or its TCP port "+m.Address.String()+" is unreachable", leftOut, checkAddress)
 		case f.health[m.Name] != nil:
 			f.judgeConfiguration(m.Name)
 		}
@@ -59,11 +59,7 @@ func (f *facts) judgeConfiguration(node string) {
 		if h.ReloadError != "" {
 			cause = "Cause: " + h.ReloadError
 		}
-		effect := "The gateway is still using the previous configuration"
-		if h.IsRepaired {
-			effect = "The gateway is using the files that it found at startup, with its saved copy in place of the damaged ones"
-		}
-		f.add(finding.ReloadFailed, labels, h.ReloadFailed, effect, cause)
+		f.add(finding.ReloadFailed, labels, h.ReloadFailed, "The gateway is still using the previous configuration", cause)
 	case h.differsFrom(own):
 		f.add(finding.ConfigDiffers, labels, time.Time{},
 			"Routes, limits or API keys may differ depending on which gateway receives a request", "Give all gateways the same files and variables")

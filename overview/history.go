@@ -16,8 +16,8 @@ import (
 type counts struct {
 	Served, Limited, NoRoom, Refused, Failed, Abandoned uint64
 
-	Durations latency.Counts      // absent at older releases
-	Latencies telemetry.Latencies // the same in wider buckets, for older releases
+	Durations latency.Counts
+	Latencies telemetry.Latencies // the same in wider buckets, which 0.9.0 reads
 }
 
 func (c counts) plus(d counts) counts {

@@ -61,16 +61,14 @@ type Health struct {
 	Config       string        // a hash of the settings that gateways should agree on
 	ConfigAge    time.Duration // since the last reload or change
 	ReloadFailed time.Time     // zero if the last one succeeded
-	ReloadError  string        // Older releases don't send it.
-	IsRepaired   bool          // A gateway of release d5005b3 has started with its saved copy of the damaged files.
-	ControlStore string        // It is the same on gateways that share a store. Older releases don't send it.
+	ReloadError  string
+	ControlStore string // It is the same on gateways that share a store.
 	Conditions   []alerts.Held
 	Warnings     []string // trouble that is no condition
 
-	// AutoDigests identify the automatic defaults that each part of the configuration replaces. Older releases don't send them.
+	// AutoDigests identify the automatic defaults that each part of the configuration replaces.
 	AutoDigests map[string]string
 
-	// Older releases send none of these, so their Uptime is zero.
 	Uptime         time.Duration
 	ProtectedFiles map[string]time.Duration // how long the gateway has had each included file with protected routes
 	DroppedFiles   map[string]time.Duration // how long ago such a file went, if that was recent

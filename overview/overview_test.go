@@ -106,11 +106,6 @@ func TestHeadlines(t *testing.T) {
 			f.health["a"].Warnings = []string{"/etc/weir/a.yaml:3:5: routes[1]: the route is open"}
 			f.health["b"].Warnings = []string{"a.yaml:4:5: routes[1]: the route is open"}
 		},
-		"1 Sink k is failing [Sink k is failing Gateway b has a warning]": func(f *facts) { // An older gateway sends both.
-			sink := alerts.Condition{Kind: "sink_failing", Labels: alerts.Labels{"sink": "k"}, Summary: "text"}
-			f.health["b"].Conditions = []alerts.Held{{Condition: sink}}
-			f.health["b"].Warnings = []string{"text"}
-		},
 		"2 A newer gateway reports disk_full": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "disk_full", Severity: alerts.Critical}}}
 		},
@@ -186,7 +181,6 @@ func TestGatewayThatLacksAProtectedFile(t *testing.T) {
 		"dropped it long ago":     {time.Hour, Health{Uptime: time.Hour, DroppedFiles: staff(2 * time.Minute)}, exposing},
 		"has it":                  {time.Hour, Health{Uptime: time.Hour, ProtectedFiles: staff(0)}, well},
 		"has it by another name":  {time.Hour, Health{Uptime: time.Hour, Config: "a"}, well},
-		"is an older release":     {time.Hour, Health{}, well},
 		"is last to get it":       {time.Minute, Health{Uptime: time.Hour}, well},
 		"is first to drop it":     {time.Hour, Health{Uptime: time.Hour, DroppedFiles: staff(time.Minute)}, well},
 		"is first to be replaced": {time.Hour, Health{Uptime: time.Minute}, well},

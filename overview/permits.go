@@ -15,7 +15,6 @@ type poolTraffic struct {
 	Refused float64    // requests a second that got no shared permit
 	Tenants []flowView // the heaviest, if the permits are not shared
 
-	// Older releases send none of these.
 	Shedding shedding
 	Crowd    pool.CrowdView
 	WaitsFor string

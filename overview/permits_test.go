@@ -26,7 +26,7 @@ func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
 	f.pools[0].shedding = shedding{"normal": 12}
 	f.pools[0].overflow = 12
-	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30}}}, "c": {}}
+	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30, Shedding: shedding{"normal": 30}}}}, "c": {}}
 	expect(t, "The fleet has 20 permits, and the pool is shedding 42 requests per second.\n", f.status().Problems[0].Why)
 
 	f = onePool(pool.QueueView{Waiting: 1, DelayMS: 80, Fleet: &pool.FleetView{Limit: 20, InFlight: 3}})

@@ -27,7 +27,7 @@ type reports struct {
 
 func (b *Board) ownReports() reports { return reports{b.from.Responses.Reports()} }
 
-// allReports returns the reports by gateway. Older releases have none.
+// allReports returns the reports by gateway.
 func (b *Board) allReports() map[string]*reports {
 	all := b.reports.gather().current
 	all[b.from.Node] = new(b.ownReports())

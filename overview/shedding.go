@@ -47,11 +47,7 @@ func fleetShedding(own shedding, pool string, others map[string]*traffic) sheddi
 	sum := shedding{}
 	sum.add(own)
 	for _, other := range others {
-		theirs := other.Pools[pool]
-		if theirs.Shedding == nil && theirs.Refused > 0 { // An older release doesn't tell the priorities.
-			theirs.Shedding = shedding{"normal": theirs.Refused}
-		}
-		sum.add(theirs.Shedding)
+		sum.add(other.Pools[pool].Shedding)
 	}
 	return sum
 }

@@ -19,7 +19,7 @@ const (
 // filePosition matches the start of a configuration warning. Gateways may have the same warning at different paths and lines.
 var filePosition = regexp.MustCompile(`^[^:]+:\d+:\d+: `)
 
-// judgeWarnings adds the gateways' warnings, each once. Only an older gateway also sends warnings that repeat its conditions.
+// judgeWarnings adds the gateways' warnings, each once.
 func (f *facts) judgeWarnings() {
 	listed := map[string]bool{}
 	nodes, nodesByText := slices.Sorted(maps.Keys(f.health)), map[string][]string{}

@@ -141,7 +141,7 @@ var (
 
 	clusterCountWaits   = desc("cluster_count_waits_total", "Requests that waited for other gateways to grant units of a shared limit.")
 	clusterCountRetries = desc("cluster_count_retries_total", "Requests that waited for units of a shared limit and were told to retry, because the wait timed out or an unresponsive gateway holds the units.")
-	clusterCountSilent  = desc("cluster_count_silent_members", "Gateways that are not exchanging usage counters with this gateway because they are unresponsive or run an older version.")
+	clusterCountSilent  = desc("cluster_count_silent_members", "Gateways that are not exchanging usage counters with this gateway because they are unresponsive.")
 
 	controlUp       = desc("control_up", "Set to 1 if this gateway is in sync with the control store and can make changes, otherwise 0.", "backend")
 	controlRewound  = desc("control_rewound", "Set to 1 if the control store has lost changes and needs operator action, otherwise 0.")

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -35,8 +34,6 @@ type Client struct {
 	Note    string       // the reason that goes with every write; optional
 	Local   bool         // changes to stored state are meant for this gateway only
 	HTTP    *http.Client // nil: http.DefaultClient
-
-	recognized atomic.Bool // the address is that of a gateway which sends no AdminHeader
 }
 
 // URL returns the address with its scheme.
@@ -91,7 +88,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	if err != nil {
 		return reply, fmt.Errorf("reading the response from %s: %w", c.URL(), err)
 	}
-	if err := c.checkOrigin(ctx, response, reply.Body); err != nil {
+	if err := c.checkOrigin(response, reply.Body); err != nil {
 		return Reply[Response]{Status: reply.Status}, err
 	}
 	if !slices.Contains(e.Statuses, reply.Status) {

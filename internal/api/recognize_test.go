@@ -15,13 +15,9 @@ func addressOf(t *testing.T, h http.HandlerFunc) string {
 	return server.URL
 }
 
-// unmarked answers absentPath with a status and a body, and all other paths with 200 and an empty object.
+// unmarked answers every path without AdminHeader.
 func unmarked(status int, body string) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != absentPath {
-			_, _ = io.WriteString(w, "{}")
-			return
-		}
+	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
 	}
@@ -47,9 +43,6 @@ func TestOnlyAGatewayCanReportSuccess(t *testing.T) {
 		isGateway bool
 	}{
 		"this version":            {current, true},
-		"the first release":       {unmarked(404, `{"detail":"There is no \"/a\"; GET / lists what there is."}`), true},
-		"a later release":         {unmarked(404, `{"detail":"There is no \"/a\"; GET / lists all paths."}`), true},
-		"the token has just gone": {unmarked(401, `{"detail":"The token is not one of admin.tokens."}`), true},
 		"a redirect that repeats": {redirect(308, true), true},
 
 		"JSON for every path":      {unmarked(200, `{"ok":true}`), false},

@@ -88,6 +88,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.blocks(conf.Alerts.After)
 	r.counts(conf)
 	r.sharing(conf, r.from.Fleet.Unshared())
+	r.outdatedGateways(conf.Alerts.After)
 	r.gaps(conf.Alerts.After, r.from.Fleet.Lost(), r.from.Fleet.Running(), time.Now())
 	r.certificates(conf)
 	r.quotas(r.from.Forecasts.AtRisk(), conf)

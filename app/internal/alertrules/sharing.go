@@ -8,6 +8,7 @@ import (
 	"weir/alerts"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/base/printable"
 	"weir/internal/observe/finding"
 )
 
@@ -73,6 +74,14 @@ func (r *Rules) sharing(conf *config.Config, u fleet.Unshared) {
 			report(l.Peer, "UDP packets from %s don't reach %s, so limits with `sharing: approximate` and shared bandwidth limits are wrong: "+
 				"allow UDP between %s and %s", l.Peer, conf.Node.Name, l.Address, l.OwnAddress)
 		}
+	}
+}
+
+func (r *Rules) outdatedGateways(after time.Duration) {
+	for _, m := range r.from.Fleet.Outdated() {
+		r.add(finding.GatewayOutdated, after, alerts.Labels{"peer": m.Name},
+			"gateway %s runs weir %s, so shared limits may be exceeded and usage reports may be incomplete. "+
+				"Upgrade it now. In a rolling upgrade, bring the whole fleet to each release in turn", m.Name, printable.Text(m.Version))
 	}
 }
 

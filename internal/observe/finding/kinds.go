@@ -10,7 +10,7 @@ const (
 
 var (
 	calledPool = Causes{"pool_full": CalledPool}
-	absentPeer = Causes{"gateway_down": "peer"}
+	absentPeer = Causes{"gateway_down": "peer", "gateway_outdated": "peer"}
 )
 
 // Pools.
@@ -243,6 +243,10 @@ var (
 	GatewaySilent = declare(Kind{
 		Name: "gateway_silent", Title: "Gateway [{peer}] is not reporting",
 		Severity: Notice, Area: "fleet", Page: "fleet",
+	})
+	GatewayOutdated = declare(Kind{
+		Name: "gateway_outdated", Title: "Gateway [{peer}] is more than one release behind",
+		Severity: Problem, Area: "fleet", Page: "fleet", Alerts: ByDefault,
 	})
 	StoreSeparate = declare(Kind{
 		Name: "store_separate", Title: "Gateway [{peer}] does not share this gateway's control store",

@@ -57,21 +57,21 @@
 //
 // During a canary or a rolling reload, gateways use one key with different lengths: another window, other sub-windows, or another
 // rate of a bucket. Converting one count back and forth would let the shorter length erase what the longer one must remember.
-// So the script keeps a copy of each length's count in a second key, and swaps the caller's copy into the count's own key. That key
-// keeps its format, so older gateways with the same length share it. With one length, the second key is missing and costs one GET.
+// So the script keeps a copy of each length's count in a second key, and swaps the caller's copy into the count's own key.
+// With one length, the second key is missing and costs one GET.
 //
 // A length starts with the converted count of the length that wrote last. From then on every charge and refund reaches all
 // copies, and each gateway holds the fleet's traffic against its own limit. Other rates can empty a bucket but not put it in debt,
 // and their refunds never return its own charges. A copy outlives its own gateways' usage, and is dropped if they stay away.
 //
-// Older gateways, and calls during the move of a cluster slot, convert the count without making a copy.
+// Calls during the move of a cluster slot convert the count without making a copy.
 //
 // # Former ids
 //
-// A policy may inherit counts from other ids ([Policy.Inherit]), to which older gateways may still write. Their script knows nothing
+// A policy may inherit counts from other ids ([Policy.Inherit]), to which other gateways may still write. Those know nothing
 // of this, so each count involved gets a second key, its base: the value that it had when the counts were last made equal. The merged
 // count is the policy's base plus what each count has gained or lost since its own base, per sub-window. The script writes it to all
-// counts and bases, and later changes too. So nothing is added twice, and an older gateway sees the whole count. A former key expires
+// counts and bases, and later changes too. So nothing is added twice, and such a gateway sees the whole count. A former key expires
 // with its period, or two sliding windows after the last write under its id; then it costs one read.
 //
 // # Redis Cluster

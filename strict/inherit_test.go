@@ -2,7 +2,6 @@ package strict
 
 import (
 	"context"
-	_ "embed"
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
@@ -13,11 +12,6 @@ import (
 	"weir/limiter"
 )
 
-// releasedScript is chain.lua of releases b332318 and c28d375.
-//
-//go:embed testdata/released.lua
-var releasedScript string
-
 const documentedACL = "acl setuser weir on >secret ~weir:* +evalsha +script|load +info +cluster|slots +asking +time +get +set +del " +
 	"+pexpire +hmget +hset +hincrby +hdel +zadd +zrem +zscore +zrangebyscore"
 
@@ -27,7 +21,7 @@ func heir(t testing.TB, spec limiter.Spec, id uint64, former ...uint64) *Policy 
 	return p
 }
 
-// upgrade is a Redis that a released gateway and a current one share. It has one key.
+// upgrade is a Redis that gateways share before and after a policy's id has changed. It has one key.
 type upgrade struct {
 	t      *testing.T
 	client *redis.Client
@@ -68,27 +62,10 @@ func (u *upgrade) limited(limit int64) *Policy {
 	return policy(u.t, 1, spec)
 }
 
-// released runs the released script for a policy without former ids.
-func (u *upgrade) released(mode string, id uint64, n int64, mark Mark) (reply, *Policy) {
-	u.t.Helper()
-	p := u.policy(id)
-	st := step{Ask: Ask{Policy: p, N: n}, key: p.key("weir", u.key, limiter.Key{}), mark: mark, alone: true}
-	args := command(nil, mode, u.clock.Load(), []step{st}, u.clock.Load(), time.Minute.Microseconds())
-	args[0], args[1] = "eval", releasedScript
-	got, err := u.client.Do(context.Background(), args...).Result()
-	must(u.t, err)
-	var r reply
-	list := got.([]any)
-	_, _ = r.parseChain(list[0], list[1:], 1) // A correction has no steps in its reply.
-	return r, p
-}
-
-// oldTake is Take at a released gateway.
+// oldTake is Take at a gateway whose policy has that id, and no former ones.
 func (u *upgrade) oldTake(id uint64, n int64) Answer {
 	u.t.Helper()
-	seat := seatCount.Add(1)
-	r, p := u.released(modeTake, id, n, Mark{seat: seat})
-	return Answer{Decision: p.decide(&r.raw[0], n, r.now), Mark: p.mark(&r.raw[0], n, r.now, seat)}
+	return u.take(u.policy(id), n)
 }
 
 func (u *upgrade) take(p *Policy, n int64) Answer {
@@ -221,7 +198,7 @@ func TestRollingUpgradeHasOneCount(t *testing.T) {
 				u.t.Fatalf("%d units: got %+v, want %+v", n, got.Decision, want.Decision)
 			}
 			if got.OK && !want.OK { // a released gateway that has just made its key knows of no other
-				u.released(modeGive, 2, n, got.Mark)
+				u.refund(u.policy(2), got)
 			}
 			if want.OK && !got.OK {
 				u.t.Fatalf("a released gateway refuses %d units that are left", n)
@@ -229,7 +206,7 @@ func TestRollingUpgradeHasOneCount(t *testing.T) {
 			if refund && want.OK {
 				u.refund(model, want)
 				if old {
-					u.released(modeGive, 2, n, got.Mark)
+					u.refund(u.policy(2), got)
 				} else {
 					u.refund(p, got)
 				}

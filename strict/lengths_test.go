@@ -131,21 +131,6 @@ func TestRetiredLengthIsDropped(t *testing.T) {
 	})
 }
 
-func TestReleasedGatewaySharesAChangedWindow(t *testing.T) {
-	canaries(t, func(u *upgrade, long, short *Policy) {
-		u.take(short, 1)
-		u.take(long, 1)
-		for range 2 {
-			u.wait(5 * time.Second)
-			u.oldTake(1, 1)
-		}
-		u.wantPassed(long, 1)
-		if u.oldTake(1, 1).OK {
-			u.t.Error("wrong count: the released gateway admits a sixth request")
-		}
-	})
-}
-
 // Three versions of a window take turns. The model of each version is a key of its own, which is charged for all that passes.
 func TestEachLengthCountsTheWholeFleet(t *testing.T) {
 	upgrades(t, windows[1:], func(u *upgrade) {

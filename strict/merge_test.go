@@ -1,22 +1,13 @@
 package strict
 
 import (
-	"context"
-	_ "embed"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-	"pgregory.net/rapid"
-
 	"weir/limiter"
 )
-
-//go:embed testdata/c18e349.lua
-var unmergedScript string
 
 // together runs the chains as one batch.
 func together(s *Store, chains ...[]Ask) (batch []*call) {
@@ -90,42 +81,6 @@ func TestShardedServerBehindOneAddress(t *testing.T) {
 	if _, err := s.Take(t.Context(), asks, answers); err != nil || answers[0].Left != 8 || answers[1].Left != 8 {
 		t.Errorf("a chain in two slots got %+v and the error %v, want 8 left of each", answers, err)
 	}
-}
-
-// mixedScripts sends every other single chain to the script with that checksum.
-type mixedScripts struct {
-	sha   string
-	calls *atomic.Int64
-}
-
-func (mixedScripts) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (mixedScripts) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (m mixedScripts) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		for _, cmd := range cmds {
-			if args := cmd.Args(); args[0] == "evalsha" && !slices.Contains(args, "*") && m.calls.Add(1)%2 == 0 {
-				args[1] = m.sha
-			}
-		}
-		return next(ctx, cmds)
-	}
-}
-
-func TestLikeTheLimiterBesideTheLastRelease(t *testing.T) {
-	r := newServer(t)
-	var clock atomic.Int64
-	s := opened(t, Config{Addresses: []string{r.addr()}}, clock.Load)
-	mixed := mixedScripts{sha: r.client().ScriptLoad(t.Context(), unmergedScript).Val(), calls: new(atomic.Int64)}
-	s.view.Load().nodes[0].patient.AddHook(mixed)
-	rapid.Check(t, func(t *rapid.T) {
-		mixed.calls.Store(0)
-		var list []limiter.Spec
-		for _, a := range []limiter.Algorithm{limiter.TokenBucket, limiter.SlidingWindow, limiter.FixedWindow, limiter.Quota, limiter.Concurrency} {
-			list = append(list, specs(t, a))
-		}
-		run(t, s, &clock, rapid.Permutation(list).Draw(t, "order")[:2])
-	})
 }
 
 func TestMergedChainsDontShareFormersOrLengths(t *testing.T) {

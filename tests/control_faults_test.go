@@ -279,7 +279,9 @@ func upgradeRaftMembers(t *testing.T, earlier string) {
 // upgradeToRaft upgrades three of four gateways, and gives them a Raft store. The fourth stays outside that store.
 // Meanwhile all four get 220 requests under a shared limit of 100. It returns how many they admitted.
 func upgradeToRaft(t *testing.T, earlier string) (admitted int) {
-	const policy = "policies: [{name: shared, dimensions: [user], algorithm: fixed_window, limit: 100, window: 8760h, scope: cluster}]\n"
+	const policy = `
+policies: [{name: shared, when: 'user != ""', dimensions: [user], algorithm: fixed_window, limit: 100, window: 8760h, scope: cluster}]
+`
 	all := startFleetOf(t, nil, fleetConfig+policy, earlier, earlier, earlier, earlier)
 	f := &controlFleet{fleet: all, t: t}
 	spend := func(rounds int) {

@@ -31,11 +31,9 @@ func startKeyedFleet(t *testing.T, nw *network, control string, binaries ...stri
 	f := &controlFleet{fleet: startFleetOf(t, nw, config, binaries...), t: t}
 	for i, w := range f.nodes {
 		f.await("ok", i)
-		if binaries[i] == weirBin {
-			w.rewrite(t, "routes: [{name: all, respond: {body: ok}}]", keyedRoutes)
-			w.ctl(t, "reload", 0)
-			w.waitReady()
-		}
+		w.rewrite(t, "routes: [{name: all, respond: {body: ok}}]", keyedRoutes)
+		w.ctl(t, "reload", 0)
+		w.waitReady()
 	}
 	return f
 }
@@ -143,10 +141,7 @@ func TestLongCustomersInEtcd(t *testing.T) {
 // A gateway of the last release shares the store. Neither its trims nor its restore lose a key, a revocation or a policy's history.
 func TestLongCustomersBesideTheLastRelease(t *testing.T) {
 	need.Long(t)
-	released := os.Getenv("WEIR_RELEASED_BIN")
-	if released == "" {
-		need.Target(t, "bench-customers")
-	}
+	released := servers.LastRelease(t)
 	t.Parallel()
 	f := startKeyedFleet(t, nil, fmt.Sprintf("{postgres: %q, history: 40}", servers.StartPostgres(t).DSN), weirBin, weirBin, released)
 	f.create(0, "early")
@@ -168,10 +163,11 @@ func TestLongCustomersBesideTheLastRelease(t *testing.T) {
 	})
 	f.nodes[2].ctl(t, "control backup backup.json", 0)
 	f.write(0, "POST", "api-keys/"+keys[0].ID+"/revoke", "")
-	f.keyGets(401, keys[0].Key, 0, 1)
+	f.keyGets(401, keys[0].Key, 0, 1, 2)
 	revision := f.state(0).Revision
-	f.nodes[2].ctl(t, "control restore backup.json", 0)
-	f.until(controlPatience, "the revocation is stored again", func() bool { return f.state(1).Revision >= revision+2 })
+	f.nodes[2].ctl(t, "control restore backup.json", 0, "revocations and rotations still apply to")
+	f.until(controlPatience, "the restore has arrived", func() bool { return f.state(1).Revision > revision })
+	f.keyGets(401, keys[0].Key, 0, 1, 2)
 
 	f.nodes[1].stop()
 	noError(t, os.RemoveAll(filepath.Join(f.nodes[1].dir, "data")))

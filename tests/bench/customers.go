@@ -8,19 +8,10 @@ import (
 	"strings"
 )
 
-// beforeCustomers is a release that shares the control store, and knows nothing of customers.
-const beforeCustomers = "c28d375"
-
 // runCustomers measures gateways with 100,000 API keys, with the promised bounds. It writes the report even if one is missed.
-func runCustomers(ctx context.Context, opt *options) (err error) {
-	released := opt.before
-	if released == "" {
-		if released, err = earlierBinary(ctx, opt.repo, beforeCustomers); err != nil {
-			return err
-		}
-	}
+func runCustomers(ctx context.Context, opt *options) error {
 	flags := []string{"-run=^TestLongCustomers", "-parallel=1"}
-	tables, failed := runScenarios(ctx, opt.repo, flags, "WEIR_FLEET_FULL=1", "WEIR_RELEASED_BIN="+released)
+	tables, failed := runScenarios(ctx, opt.repo, flags, "WEIR_FLEET_FULL=1")
 	verify, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Verify", "./internal/customer").CombinedOutput()
 	failed = errors.Join(failed, err)
 

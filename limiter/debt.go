@@ -69,13 +69,8 @@ func ownBucket(m meter) *gcra {
 	return g
 }
 
-// Debts returns what keys owe to buckets that take SlowRefill or more to refill. It leaves out the overflow bucket.
-func (l *Limiter) Debts(now mono.Time) (debts []Debt) {
-	l.EachDebts(now, func(list []Debt) { debts = append(debts, list...) })
-	return debts
-}
-
-// EachDebts passes the Debts to visit in short lists, without a lock. A list is valid during the call.
+// EachDebts lists what keys owe to buckets that take SlowRefill or more to refill. It leaves out the overflow bucket.
+// visit gets short lists, without a lock. A list is valid during the call.
 func (l *Limiter) EachDebts(now mono.Time, visit func([]Debt)) {
 	owned := l.ownedBuckets()
 	var debts []Debt

@@ -29,7 +29,9 @@ func TestDebtsOutlastARestart(t *testing.T) {
 		c.Under(test.tier)
 		c.Take(0)
 		next, _ := New("p", Spec{Rate: test.after}, Options{})
-		for _, d := range old.Debts(0) {
+		var debts []Debt
+		old.EachDebts(0, func(list []Debt) { debts = append(debts, list...) })
+		for _, d := range debts {
 			next.RestoreDebt(d, start.Add(test.down), 0)
 		}
 		if left := next.PeekUnder(test.tier, k, 0, 0).Left; left != test.left {

@@ -1,7 +1,7 @@
 // Package store keeps state across restarts, in files in node.data_dir: quota usage in a [Store], numbered records in a [Log],
 // and the usage books in [Tables].
 //
-// A [Store] holds one [Record] per policy and key, and is never on the request path. The gateway loads policies at startup and
+// A [Store] holds one [Count] per key and period, and is never on the request path. The gateway loads them at startup and
 // saves changes about ten times a second. A SIGKILL or power cut loses only unsaved changes.
 //
 // # The file
@@ -20,7 +20,7 @@
 // The bbolt options were chosen as follows:
 //
 //   - Every transaction writes the freelist and syncs twice. NoFreelistSync would save a page or two, but scans the whole file on
-//     open and after a failed Save. A panic in that scan cannot be recovered.
+//     open and after a failed write. A panic in that scan cannot be recovered.
 //   - The freelist is a hash map, because the array is searched in full for every page written.
 //   - The initial memory map is minimal. A larger one grows small files to 16 MiB, and gains nothing without concurrent readers.
 //   - Pages are always 4 KiB, so files can move between machines with the same byte order. Smaller pages would speed up large

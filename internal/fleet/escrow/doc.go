@@ -1,7 +1,7 @@
 // Package escrow keeps counts that several gateways share exactly: quotas, long windows and concurrency limits.
 //
 // It does no I/O and reads no clock. A [Table] holds the counts of one policy, and a [Node] holds a gateway's tables. The node's owner
-// carries the calls that [Node.Step] returns, and saves what [Node.Unsaved] returns. A table that is not shared counts alone.
+// carries the calls that [Node.Step] returns, and saves what [Node.UnsavedInBatches] returns. A table that is not shared counts alone.
 //
 // The method is escrow, as in O'Neil's escrow transactions and the bounded counters of Balegas et al.
 //

@@ -36,7 +36,7 @@ func (s *shard) unsavedLocked(e *entry, until Time) {
 	}
 }
 
-// SetSaving starts or stops noting changes for Unsaved. When it starts, all that is in memory counts as changed.
+// SetSaving starts or stops noting changes for UnsavedInBatches. When it starts, all that is in memory counts as changed.
 func (n *Node) SetSaving(on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -50,7 +50,7 @@ func (n *Node) SetSaving(on bool) {
 	}
 }
 
-// SaveAll has Unsaved include the tables with SavedAtStop, until saving stops.
+// SaveAll has UnsavedInBatches include the tables with SavedAtStop, until saving stops.
 func (n *Node) SaveAll() {
 	n.savesAll.Store(true)
 	for _, t := range n.Copy.allTables() {
@@ -71,13 +71,9 @@ func (s *shard) allUnsavedLocked(e *entry) {
 	}
 }
 
-// Unsaved returns what has changed since the last call. state is nil if it has not. Save all of it in one transaction.
+// UnsavedInBatches passes what has changed since the last call to save, in batches of about size changes and without a lock.
+// It returns the rest, and the state if that has changed. Save those two in one transaction.
 // A node that is joining keeps its changes back until it has joined or spent anything.
-func (n *Node) Unsaved() (changes []Saved, state []byte) {
-	return n.UnsavedInBatches(math.MaxInt, nil)
-}
-
-// UnsavedInBatches is Unsaved, but first passes batches of about size changes to save, without a lock. It returns the rest.
 func (n *Node) UnsavedInBatches(size int, save func([]Saved)) (rest []Saved, state []byte) {
 	// The state is read first and saved last, so that a run that it calls ended has all its lines on the disk.
 	n.mu.Lock()
@@ -148,7 +144,7 @@ func (s *shard) appendUnsaved(changes []Saved, keys []Key) []Saved {
 	return changes
 }
 
-// RestoreState takes in a state from Unsaved. Call it before Restore.
+// RestoreState takes in a state from UnsavedInBatches. Call it before Restore.
 func (n *Node) RestoreState(state []byte, now Time) error { return n.Copy.MergeState(state, true, now) }
 
 // MergeState takes in a state from Uncopied. ended says that the run which wrote it has stopped.
@@ -173,7 +169,7 @@ func (c *Copy) MergeState(state []byte, ended bool, now Time) error {
 	return nil
 }
 
-// Restore takes in lines from Unsaved, and passes them on to the peers. It returns false if there is no room for the key.
+// Restore takes in lines from UnsavedInBatches, and passes them on to the peers. It returns false if there is no room for the key.
 func (n *Node) Restore(saved *Saved, now Time) (ok bool, err error) {
 	r := &reader{rest: saved.Lines}
 	until := saved.Until

@@ -1,6 +1,7 @@
 package escrow
 
 import (
+	"math"
 	"testing"
 	"time"
 )
@@ -36,7 +37,7 @@ func TestLargeTableIsInheritedOnDemandAndStillFits(t *testing.T) {
 			expect(t, "inherited keys "+when, heir.keys.Load(), keys)
 			expect(t, "room "+when, heir.hasRoom(), true)
 		}
-		changes, _ := n.Unsaved()
+		changes, _ := n.UnsavedInBatches(math.MaxInt, nil)
 		disk = append(disk, changes...)
 		n = NewNode(2, &testBudget{most: budget})
 		n.SetSaving(true)

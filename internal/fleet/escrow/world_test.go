@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -303,7 +304,7 @@ func (w *world) must(err error) {
 }
 
 func (g *gateway) save() {
-	changes, state := g.node.Unsaved()
+	changes, state := g.node.UnsavedInBatches(math.MaxInt, nil)
 	if state != nil {
 		g.disk.state = state
 	}

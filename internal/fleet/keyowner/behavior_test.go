@@ -616,7 +616,8 @@ func TestSavedDebtsReachTheirOwners(t *testing.T) {
 	}
 	before.run(reportLag)
 	saver := before.gateways[0]
-	debts := saver.limiters[0].Debts(saver.clock())
+	var debts []limiter.Debt
+	saver.limiters[0].EachDebts(saver.clock(), func(list []limiter.Debt) { debts = append(debts, list...) })
 
 	after := newFleet(t, 2, 5, spec)
 	g := after.gateways[4]

@@ -8,3 +8,6 @@ func CopyAllTables(t testing.TB) {
 	manyKeys = 1
 	t.Cleanup(func() { manyKeys = usual })
 }
+
+// LongestCopy is the time that tests give a gateway to leave.
+const LongestCopy = longestCopy

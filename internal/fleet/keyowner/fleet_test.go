@@ -337,7 +337,7 @@ func (g *gateway) kill() {
 // leave stops the gateway once its requests have had that long to end.
 func (g *gateway) leave(drain time.Duration) {
 	g.draining = true
-	g.fleet.after(drain, func() { g.do(func() { g.left = g.node.Leave(g.clock()) }) })
+	g.fleet.after(drain, func() { g.do(func() { g.left = g.node.LeaveWithin(keyowner.LongestCopy, g.clock()) }) })
 }
 
 func (g *gateway) pause(d time.Duration) {

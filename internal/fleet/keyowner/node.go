@@ -162,7 +162,7 @@ func (n *Node) Closed(l *Link, now mono.Time) {
 	n.close(l, now)
 }
 
-// Stop closes all links at once, and any later ones. Call it after Leave. Losing them one by one would begin needless rounds.
+// Stop closes all links at once, and any later ones. Call it after LeaveWithin. Losing them one by one would begin needless rounds.
 func (n *Node) Stop(now mono.Time) {
 	now = n.lock(now)
 	defer n.unlock(now)

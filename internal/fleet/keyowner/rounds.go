@@ -122,10 +122,7 @@ func (n *Node) SetPeers(peers []string, now mono.Time) {
 	r.advance(now)
 }
 
-// Leave gives this gateway's keys to the others. The returned channel is closed once they have them.
-func (n *Node) Leave(now mono.Time) <-chan struct{} { return n.LeaveWithin(longestCopy, now) }
-
-// LeaveWithin is Leave for a gateway that has only so much time.
+// LeaveWithin gives this gateway's keys to the others within d. The returned channel is closed once they have them.
 func (n *Node) LeaveWithin(d time.Duration, now mono.Time) <-chan struct{} {
 	now = n.lock(now)
 	defer n.unlock(now)
@@ -419,7 +416,7 @@ func (r *rounds) allHaveMoved() bool {
 	return !slices.ContainsFunc(r.node.links, func(l *Link) bool { return l.takesPart() && l.status.phase < moved })
 }
 
-// notifyWaiting ends the waits of Join and Leave.
+// notifyWaiting ends the waits of Join and LeaveWithin.
 func (r *rounds) notifyWaiting() {
 	links := r.node.links
 	if !isClosed(r.joined) && !slices.ContainsFunc(links, r.waitsFor) {

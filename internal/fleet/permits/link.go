@@ -41,9 +41,6 @@ type Link struct {
 	roundTrip time.Duration // includes the peer's wait for its next batch
 }
 
-// Peer returns the name of the gateway at the other end.
-func (l *Link) Peer() string { return l.peer }
-
 func (l *Link) sent() uint64 { return l.confirmed + uint64(len(l.sentAt)) }
 
 // overdueAt returns when the oldest message will have been unconfirmed for d beyond its usual time.

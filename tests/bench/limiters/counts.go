@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"weir/internal/base/mono"
 	"weir/internal/fleet/escrow"
@@ -64,7 +65,7 @@ func (f countFleet) exchange() error {
 					return err
 				}
 			}
-			g.node.Unsaved()
+			g.node.UnsavedInBatches(math.MaxInt, nil)
 		}
 	}
 	return nil

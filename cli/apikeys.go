@@ -182,7 +182,7 @@ func apiKeysRevokeCommand() *cobra.Command {
 				return err
 			}
 			revocation := api.APIKeyRevocation{APIKeyPath: api.APIKeyPath{ID: id}}
-			if how.Customer != "" { // Older gateways take no body.
+			if how.Customer != "" {
 				revocation.Body = &how
 			}
 			reply, err := sendCustomers(cmd.Context(), &gw, api.RevokeAPIKey, revocation)

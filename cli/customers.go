@@ -34,13 +34,10 @@ func customersCommand() *cobra.Command {
 	return c
 }
 
-// sendCustomers is send for an endpoint of customers or keys. It says if the gateway is too old, or if a change may have been made.
+// sendCustomers is send for an endpoint of customers or keys. It says if a change may have been made.
 func sendCustomers[In, Out any](ctx context.Context, f *apiFlags, e api.Endpoint[In, Out], request In) (api.Reply[Out], error) {
 	reply, err := send(ctx, f, e, request)
-	switch {
-	case api.HasStatus(err, http.StatusNotFound) && strings.Contains(err.Error(), "GET / lists all paths"):
-		err = errors.New("this gateway's version does not support this command: upgrade it, or use --admin to select another gateway")
-	case e.Method() != http.MethodGet && lostReply(err):
+	if e.Method() != http.MethodGet && lostReply(err) {
 		err = fmt.Errorf("%w\nthe change may have been made: check with weir changes", err)
 	}
 	return reply, err

@@ -126,9 +126,6 @@ func serversOf(p *pool.View) (all []server) {
 	return all
 }
 
-// verdict returns the server's condition in one word. An older gateway sends only its state.
-func (s *server) verdict() string { return cmp.Or(s.Verdict, s.State) }
-
 // errorShare returns the share of the last minute's attempts that failed. It is not known without any.
 func (s *server) errorShare() (share float64, isKnown bool) {
 	if s.Rate1m == nil || s.Rate1m.Requests == 0 {
@@ -143,7 +140,7 @@ func (s *server) trouble() int {
 	switch {
 	case s.State == "draining":
 		return 1
-	case s.verdict() != "healthy" || s.Breaker != "closed":
+	case s.Verdict != "healthy" || s.Breaker != "closed":
 		return 3
 	case share > failingFrom:
 		return 2
@@ -174,7 +171,7 @@ func printPools(out io.Writer, pools []pool.View) error {
 			errors = percentage(share)
 		}
 		breaker := strings.ReplaceAll(s.Breaker, "_", " ")
-		w.row(s.pool, s.Name, s.verdict(), breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, cmp.Or(s.Reason, "-"))
+		w.row(s.pool, s.Name, s.Verdict, breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, cmp.Or(s.Reason, "-"))
 	}
 	return w.flush()
 }

@@ -14,11 +14,11 @@ import (
 
 var somePools = []pool.View{
 	{Name: "api", Endpoints: []pool.EndpointView{
-		{Name: "a:80", State: "healthy", Breaker: "closed", Rate1m: &pool.Rates{Requests: 20}},
-		{Name: "b:80", State: "draining", Breaker: "closed"},
-		{Name: "c:80", State: "healthy", Breaker: "closed", Rate1m: &pool.Rates{Requests: 20, Failures: 5}},
+		{Name: "a:80", State: "healthy", Verdict: "healthy", Breaker: "closed", Rate1m: &pool.Rates{Requests: 20}},
+		{Name: "b:80", State: "draining", Verdict: "draining", Breaker: "closed"},
+		{Name: "c:80", State: "healthy", Verdict: "healthy", Breaker: "closed", Rate1m: &pool.Rates{Requests: 20, Failures: 5}},
 	}},
-	{Name: "db", Endpoints: []pool.EndpointView{{Name: "d:80", State: "healthy", Breaker: "half_open"}}},
+	{Name: "db", Endpoints: []pool.EndpointView{{Name: "d:80", State: "healthy", Verdict: "healthy", Breaker: "half_open"}}},
 }
 
 func TestPoolsListsServersInTroubleFirst(t *testing.T) {

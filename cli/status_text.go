@@ -101,7 +101,7 @@ func (r *statusReport) printDetails(w *table) {
 	var servers [][]any
 	for i := range r.Pools {
 		for _, s := range serversOf(&r.Pools[i]) {
-			servers = append(servers, []any{s.pool, s.Name, s.verdict(), s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
+			servers = append(servers, []any{s.pool, s.Name, s.Verdict, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
 		}
 	}
 	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -15,12 +14,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"weir/internal/base/need"
+	"weir/tests/servers"
 )
 
 // weir is one running gateway process.
@@ -319,10 +318,6 @@ var plainClient = &http.Client{
 // slowClient is for calls that take seconds of CPU, which a busy machine stretches beyond plainClient's timeout.
 var slowClient = &http.Client{Timeout: 2 * time.Minute, Transport: plainClient.Transport}
 
-var nextPort atomic.Uint32
-
-func init() { nextPort.Store(uint32(12000 + rand.IntN(16000))) }
-
 // freeAddr is a loopback address nobody listens on, outside the range of ephemeral ports, given out once.
 func freeAddr(t testing.TB) string {
 	t.Helper()
@@ -335,13 +330,7 @@ func freeAddr(t testing.TB) string {
 // listenFree listens on a free loopback address outside the range that outgoing connections use.
 func listenFree(t testing.TB) net.Listener {
 	t.Helper()
-	for range 2000 {
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12000+nextPort.Add(1)%20000)); err == nil {
-			return l
-		}
-	}
-	t.Fatal("no free port")
-	return nil
+	return servers.Listen(t, 12000, 20000)
 }
 
 // lockedBuffer is a bytes.Buffer that several goroutines may use. Past 8 MiB it drops what comes.

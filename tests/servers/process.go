@@ -4,13 +4,10 @@ package servers
 
 import (
 	"bytes"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -116,22 +113,12 @@ func (p *process) end(signal syscall.Signal) {
 	}
 }
 
-var (
-	firstPort = rand.Int32N(5000)
-	nextPort  atomic.Int32
-)
-
 // freeAddr avoids the ports of outgoing connections and of the black-box tests, so the port stays free during a restart.
 func freeAddr(t testing.TB) string {
 	defer need.BlockForks()()
-	for range 5000 {
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 2500+(firstPort+nextPort.Add(1))%5000)); err == nil {
-			l.Close()
-			return l.Addr().String()
-		}
-	}
-	t.Fatal("no free port")
-	return ""
+	l := Listen(t, 2500, 5000)
+	must(t, l.Close())
+	return l.Addr().String()
 }
 
 func must(t testing.TB, err error) {

@@ -7,14 +7,15 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"weir/internal/base/need"
+	"weir/internal/files/filelock"
 )
 
 // startNodeApp runs app.js in a folder of testdata with these variables, and returns its address.
@@ -24,15 +25,15 @@ func startNodeApp(t *testing.T, folder string, variables []string) string {
 	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
 }
 
-// installingNodeApp keeps a parallel test from taking a half-filled node_modules for a complete one.
-var installingNodeApp sync.Mutex
-
 func installNodeApp(t *testing.T, folder string) {
 	t.Helper()
 	need.Program(t, "node")
 	need.Program(t, "npm")
-	installingNodeApp.Lock()
-	defer installingNodeApp.Unlock()
+	// The lock keeps a test in any process from taking a half-filled node_modules for a complete one.
+	lock, err := os.Open(filepath.Join("testdata", folder, "package-lock.json"))
+	noError(t, err)
+	noError(t, filelock.Lock(lock))
+	defer func() { noError(t, lock.Close()) }()
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/"+folder+"/node_modules").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

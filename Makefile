@@ -144,7 +144,7 @@ test-gateway-api: ### the Gateway API's conformance suite → bin/gateway-api-re
 	$(call suites,gateway-api)
 
 test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ### find a slow request in Jaeger; building that takes minutes (JAEGER_BIN=path uses yours)
-	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests -run '^TestJaeger$$' -count 1 -v
+	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests/monitoring -run '^TestJaeger$$' -count 1 -v
 
 bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger

@@ -5,7 +5,7 @@ load=$(cut -d' ' -f1 /proc/loadavg)
 failed=
 simulated=$(${GO:-go} test ./predict -run '^TestSimulation$' -count 1 -v) || failed=1
 random=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./predict -run '^TestRandomLosses$' -count 1 -v) || failed=1
-real=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./tests -run '^TestLongPredictDays$' -count 1 -v) || failed=1
+real=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./tests/overload -run '^TestLongPredictDays$' -count 1 -v) || failed=1
 
 table() {
 	echo '| Algorithm | Forecast | Sent | Refused, off | Refused, on | Slow, off | Slow, on |'

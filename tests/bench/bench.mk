@@ -49,7 +49,7 @@ bench-overload: $(if $(WEIR_BIN),,optimized) ## incidents and overload, compared
 		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
 bench-hiccups: $(if $(WEIR_BIN),,optimized) ## requests that fail in pauses, restarts and bursts, compared with nginx and haproxy → docs/bench/hiccups.md (about 5 min)
-	WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(GO) test ./tests -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
+	WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(GO) test ./tests/proxy -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
 
 bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)
 	$(BENCH) decisions -rounds 7 -duration 2s -before "$(BEFORE)" -out docs/bench/decisions.md $(BENCHFLAGS)
@@ -66,13 +66,13 @@ bin/:
 	mkdir -p $@
 
 soak-sockets: ## raw sockets that pipeline, abort and idle, against both engines (SOAK=10m)
-	SOAK=$(or $(SOAK),10m) $(GO) test ./tests -run '^TestLongRawSockets$$' -count 1 -timeout 0 -v
+	SOAK=$(or $(SOAK),10m) $(GO) test ./tests/proxy -run '^TestLongRawSockets$$' -count 1 -timeout 0 -v
 
 soak-fleet: ## all fleet tests at full length, with their figures; needs root (about 15 min)
-	WEIR_FLEET_FULL=1 $(GO) test ./tests -run '^TestFleet' -count 1 -timeout 0 -v
+	WEIR_FLEET_FULL=1 $(GO) test -p 1 ./tests/limits ./tests/overload -run '^TestFleet' -count 1 -timeout 0 -v
 
 soak-overload: ## priorities, fairness and bandwidth at full length, with their figures (about 6 min)
-	WEIR_OVERLOAD_FULL=1 $(GO) test ./tests -run '^Test(LongPermits(Critical|Spread|SlowAndFast)|Priorities|FairFlood|Bandwidth(Shared)?)$$' -count 1 -timeout 0 -v
+	WEIR_OVERLOAD_FULL=1 $(GO) test ./tests/overload -run '^Test(LongPermits(Critical|Spread|SlowAndFast)|Priorities|FairFlood|Bandwidth(Shared)?)$$' -count 1 -timeout 0 -v
 
 bench-instructions: deps-instructions $(if $(WEIR_BIN),,build) | bin/ ## instructions for each request, by package and function; fails if they are 2 % above the last release → bin/instructions.md (about 4 min)
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
@@ -92,7 +92,7 @@ bench-books: | bin/ ## a month of usage in the file and in PostgreSQL: size, que
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/bin/books.md $(BENCHFLAGS)
 
 bench-invoices: | bin/ ## invoices for 100,000 billing accounts on 40 routes: time and memory → bin/invoices.md (about 9 min)
-	$(GO) test ./tests -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/bin/invoices.md $(BENCHFLAGS)
+	$(GO) test ./tests/billing -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/bin/invoices.md $(BENCHFLAGS)
 
 bench-usage: bench-tools ## CPU per request with and without usage, events and traces → bin/usage.md (about 5 min)
 	$(BENCH) usage -rounds 30 -duration 2s -before "$(BEFORE)" -out bin/usage.md $(BENCHFLAGS)

@@ -11,7 +11,7 @@ import (
 
 // runControl runs the control store's scenarios one at a time, with their promised bounds. It writes the report even if one fails.
 func runControl(ctx context.Context, opt *options) error {
-	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1")
+	tables, failed := runScenarios(ctx, opt.repo, []string{"./tests/operations", "-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1")
 	change, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Change", "./control").CombinedOutput()
 	failed = errors.Join(failed, err)
 

@@ -10,7 +10,7 @@ import (
 
 // runCustomers measures gateways with 100,000 API keys, with the promised bounds. It writes the report even if one is missed.
 func runCustomers(ctx context.Context, opt *options) error {
-	flags := []string{"-run=^TestLongCustomers", "-parallel=1"}
+	flags := []string{"./tests/billing", "-run=^TestLongCustomers", "-parallel=1"}
 	tables, failed := runScenarios(ctx, opt.repo, flags, "WEIR_FLEET_FULL=1")
 	verify, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Verify", "./internal/customer").CombinedOutput()
 	failed = errors.Join(failed, err)

@@ -33,6 +33,13 @@ Repeat with ` + "`make bench-fleet`. `make soak-fleet`" + ` also measures partit
 
 // runFleet measures what gateways with shared limits admit.
 func runFleet(ctx context.Context, opt *options) error {
-	r := testReport{title: "Shared limits across a fleet", tests: fleetTests, sections: fleetSections, method: fleetMethod, columns: fleetColumns}
+	r := testReport{
+		title:    "Shared limits across a fleet",
+		pkg:      "./tests/limits",
+		tests:    fleetTests,
+		sections: fleetSections,
+		method:   fleetMethod,
+		columns:  fleetColumns,
+	}
 	return r.run(ctx, opt, "WEIR_FLEET_FULL=1")
 }

@@ -89,7 +89,7 @@ func runOverload(ctx context.Context, opt *options, chart string) error {
 			return fmt.Errorf("this benchmark needs %s: on Debian, run `apt-get install %[1]s`", program)
 		}
 	}
-	tables, failed := runRounds(ctx, opt, []string{"-run=" + overloadTests, "-parallel=3"}, "WEIR_OVERLOAD_FULL=1")
+	tables, failed := runRounds(ctx, opt, []string{"./tests/overload", "-run=" + overloadTests, "-parallel=3"}, "WEIR_OVERLOAD_FULL=1")
 	if len(tables) == 0 {
 		return errors.Join(failed, errors.New("nothing was measured"))
 	}

@@ -4,6 +4,7 @@ import "context"
 
 var queuesReport = testReport{
 	title:   "Backpressure where requests wait",
+	pkg:     "./tests/overload",
 	tests:   "^TestLong(CascadeFigures|SharedQueueFigures)$",
 	columns: 5,
 	sections: []section{

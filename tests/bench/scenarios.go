@@ -24,7 +24,7 @@ type scenarioTable struct {
 	rows    [][]string
 }
 
-// runScenarios runs black-box tests and returns what they recorded, also if they fail.
+// runScenarios runs black-box tests and returns what they recorded, also if they fail. The flags start with the tests' package.
 func runScenarios(ctx context.Context, repo string, flags []string, env ...string) ([]*scenarioTable, error) {
 	dir, err := os.MkdirTemp("", "weir-fleet-")
 	if err != nil {
@@ -32,7 +32,7 @@ func runScenarios(ctx context.Context, repo string, flags []string, env ...strin
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a leftover in the temporary directory harms nobody
 	path := filepath.Join(dir, "figures")
-	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "./tests", "-count=1", "-timeout=0", "-v"}, flags...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-count=1", "-timeout=0", "-v"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = repo, os.Stderr, os.Stderr
 	cmd.Env = append(append(os.Environ(), env...), "WEIR_FLEET_FIGURES="+path)
 	failed := cmd.Run()

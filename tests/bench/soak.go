@@ -8,7 +8,7 @@ import (
 
 // runSoak runs the usage soak test at full size. It writes the report even if the test fails.
 func runSoak(ctx context.Context, opt *options) error {
-	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=^TestLongUsageSoak$"}, "WEIR_FLEET_FULL=1")
+	tables, failed := runScenarios(ctx, opt.repo, []string{"./tests/billing", "-run=^TestLongUsageSoak$"}, "WEIR_FLEET_FULL=1")
 	verdict := "The API, the database and the Kafka topic agree for every tenant. " +
 		"No usage is missing, except from the last second before the gateway was killed."
 	if failed != nil {

@@ -10,6 +10,7 @@ import (
 // testReport is a report whose tables are recorded by black-box tests.
 type testReport struct {
 	title    string
+	pkg      string // package of the tests
 	tests    string // pattern for go test -run
 	sections []section
 	method   string // last section, with a verb for the number of rounds
@@ -21,7 +22,7 @@ type section struct{ title, about string }
 
 // run runs the tests, and writes the report even if one of them fails.
 func (r testReport) run(ctx context.Context, opt *options, env ...string) error {
-	tables, failed := runRounds(ctx, opt, []string{"-run=" + r.tests}, env...)
+	tables, failed := runRounds(ctx, opt, []string{r.pkg, "-run=" + r.tests}, env...)
 	if len(tables) == 0 {
 		return errors.Join(failed, errors.New("nothing was measured"))
 	}

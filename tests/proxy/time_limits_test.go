@@ -1,0 +1,18 @@
+package proxy
+
+import (
+	"testing"
+
+	"weir/internal/base/need"
+	"weir/tests/harness"
+)
+
+// TestLongTimeLimits repeats the tests that have tight time limits, one at a time and without leeway.
+func TestLongTimeLimits(t *testing.T) {
+	need.Long(t)
+	harness.RunAlone(t, map[string]func(*testing.T){
+		"AllKilled":    TestAllKilled,
+		"Mirror":       TestMirror,
+		"NeverAnswers": TestNeverAnswers,
+	})
+}

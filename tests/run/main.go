@@ -59,7 +59,9 @@ func main() {
 		runtime.GOMAXPROCS(cores)
 		_ = os.Unsetenv("GOMAXPROCS") // Only go test gets it. More compilers than cores would just take more memory.
 	}
-	if err := runSuites(r, os.Args[1:]); err != nil {
+	err := runSuites(r, os.Args[1:])
+	_ = os.RemoveAll(r.binaries) // A leftover in the temporary directory does no harm.
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "run:", err)
 		os.Exit(2)
 	}
@@ -101,8 +103,11 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	blackboxPackage := []string{"weir/tests"}
-	unit := without(packages, slices.Concat(simulations, blackboxPackage))
+	blackboxPackages, err := findBlackbox(packages)
+	if err != nil {
+		return nil, err
+	}
+	unit := without(packages, slices.Concat(simulations, blackboxPackages))
 	concurrent, err := withCode(unit, isConcurrent)
 	if err != nil {
 		return nil, err
@@ -123,7 +128,7 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, longTests, err := findLong(blackboxPackage)
+	_, longTests, err := findLong(blackboxPackages)
 	if err != nil {
 		return nil, err
 	}
@@ -138,10 +143,12 @@ func findSuites() (map[string][]job, error) {
 		return nil, err
 	}
 
-	// Black-box tests mostly wait, so more of them run at once than there are cores.
 	blackbox := func(flags ...string) job {
-		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: startsProcess, binary: true}
+		flags = append(flags, "-count=1", fmt.Sprint("-parallel=", testsAtOnce))
+		return job{packages: blackboxPackages, flags: flags, reruns: startsProcess, binary: true, blackbox: true}
 	}
+	install := blackbox("-run=" + installTest)
+	install.reruns = nil
 	unitTests := func(packages []string, flags ...string) job {
 		atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
 		return job{packages: packages, flags: append(flags, atOnce), reruns: startsProcess}
@@ -181,7 +188,7 @@ func findSuites() (map[string][]job, error) {
 		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, robustness("3", fleetPerCore)},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
-		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTest, "-count=1", "-parallel=10"}, binary: true}},
+		"install":    {install},
 		"arm64":      {blackbox("-run=" + arm64Test)},
 		"kubernetes": {kubernetes("-skip="+gatewayAPITests, "-parallel=8")},
 

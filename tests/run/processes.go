@@ -7,6 +7,7 @@ import (
 	"go/types"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -23,14 +24,10 @@ type declaration struct {
 	node     ast.Node
 }
 
-// startsProcess reports whether a test starts a process, directly or through the helpers of its package.
+// startsProcess reports whether a test starts a process, directly or through its helpers.
 // It goes by names. A method counts only if the test also reaches its type.
 func startsProcess(test testID) bool {
-	files := "*_test.go"
-	if strings.HasPrefix(test.pkg, "weir/tests/") { // All code there is test code.
-		files = "*.go"
-	}
-	declarations := declarationsIn(filepath.Join(dirOf(test.pkg), files))
+	declarations := testDeclarations(test.pkg)
 	reached := map[string]bool{test.name: true}
 	for known := 0; known < len(reached); {
 		known = len(reached)
@@ -48,6 +45,31 @@ func startsProcess(test testID) bool {
 	return false
 }
 
+// helperPackages are the folders under tests/ with the helpers that black-box tests share.
+var helperPackages = []string{"harness", "fixtures"}
+
+// withoutHelperPackage turns harness.Start into Start, so that a shared helper is found like one of the test's own package.
+func withoutHelperPackage(name string) string {
+	if pkg, rest, ok := strings.Cut(name, "."); ok && slices.Contains(helperPackages, pkg) {
+		return rest
+	}
+	return name
+}
+
+// testDeclarations returns the declarations of a package's test code, and of the shared helpers that it imports.
+func testDeclarations(pkg string) []declaration {
+	if !strings.HasPrefix(pkg, "weir/tests/") {
+		return declarationsIn(filepath.Join(dirOf(pkg), "*_test.go"))
+	}
+	all := declarationsIn(filepath.Join(dirOf(pkg), "*.go"))           // All code there is test code.
+	if blackbox, _ := findBlackbox([]string{pkg}); len(blackbox) > 0 { // The compiler reports a file that doesn't parse.
+		for _, helpers := range helperPackages {
+			all = append(all, declarationsIn(filepath.Join("tests", helpers, "*.go"))...)
+		}
+	}
+	return all
+}
+
 // addNames adds the names that a node uses. The selector a.b gives "a", ".b" and "a.b".
 func addNames(names map[string]bool, root ast.Node) {
 	ast.Inspect(root, func(node ast.Node) bool {
@@ -59,7 +81,7 @@ func addNames(names map[string]bool, root ast.Node) {
 			return false
 		case *ast.SelectorExpr:
 			names["."+node.Sel.Name] = true
-			names[types.ExprString(node)] = true
+			names[withoutHelperPackage(types.ExprString(node))] = true
 			addNames(names, node.X)
 			return false
 		}

@@ -18,12 +18,13 @@ import (
 	"weir/internal/base/need"
 )
 
-// job is one call of go test.
+// job is one call of go test, or for black-box tests up to two.
 type job struct {
 	dir             string
 	packages, flags []string
 	env             []string
 	binary          bool // its tests build weir
+	blackbox        bool // its packages use the harness
 
 	// reruns reports whether a failed test runs again. If it is nil, failures are final.
 	reruns func(testID) bool
@@ -51,6 +52,7 @@ type runner struct {
 	out           io.Writer
 	start         time.Time
 	procs         string             // GOMAXPROCS for the tests and their gateways, or empty
+	binaries      string             // directory of the builds of weir, or empty
 	cpu           time.Duration      // CPU time of the current suite, without compiling
 	seconds       map[testID]float64 // of the top-level tests that ran
 	ran           map[testID]bool    // subtests too
@@ -96,10 +98,16 @@ func (j job) compile(prefix ...string) time.Duration {
 
 // run runs a job, then each test that failed, alone.
 func (r *runner) run(j job) {
-	if len(j.packages) == 0 {
+	if len(j.packages) == 0 && !j.blackbox {
 		return
 	}
-	failures, err := r.goTest(j, slices.Concat(j.flags, j.packages))
+	calls, err := r.prepare(&j)
+	var failures []testID
+	for _, args := range calls {
+		failed, fatal := r.goTest(j, args)
+		failures = append(failures, failed...)
+		err = errors.Join(err, fatal)
+	}
 	if err != nil {
 		r.failed = append(r.failed, strings.Split(err.Error(), "\n")...)
 	}
@@ -117,6 +125,19 @@ func (r *runner) run(j job) {
 			r.flaky = append(r.flaky, fmt.Sprintf("%s failed once (output above), then passed %d times alone", id, passesAlone))
 		}
 	}
+}
+
+// prepare returns the arguments of each call of go test. For black-box tests, it also adds their binary to the job's environment.
+func (r *runner) prepare(j *job) (calls [][]string, err error) {
+	if !j.blackbox {
+		return [][]string{slices.Concat(j.flags, j.packages)}, nil
+	}
+	env, err := r.binaryEnv(*j)
+	if err != nil {
+		return nil, err
+	}
+	j.env = slices.Concat(j.env, env)
+	return blackboxCalls(*j)
 }
 
 // command returns a call of go test.

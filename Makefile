@@ -5,7 +5,7 @@ PREFIX      ?= /usr/local
 GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 FUZZTIME    ?= 30s
 FUZZCOVER   ?= all
-VERSION     ?= $(shell packaging/version.sh)
+VERSION     ?= $(shell deploy/packaging/version.sh)
 COMMIT      ?= $(shell git rev-parse HEAD 2>/dev/null)
 ALSO        ?=
 CHECKOUT    ?= .
@@ -16,9 +16,10 @@ LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system
 RELEASES = 98dd4d7 2f15606 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
 
 # The CPU profile for optimized builds. As default.pgo, it would make `go run .` and the tests each compile every package.
-PROFILE = packaging/cpu.pgo
+PROFILE = deploy/packaging/cpu.pgo
 STAMP   = -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)"
 DEPS    = ./scripts/deps.sh
+CONSOLE = internal/admin/console
 # $(call suites,NAMES) installs what those suites need, and runs them.
 suites  = @$(DEPS) $(1) && $(GO) run ./tests/run $(1)
 # tests/peers only pins programs, and has no code.
@@ -90,10 +91,10 @@ bin/weir:
 	$(error $(GO) is not on the PATH: run `make optimized` first, without sudo)
 
 uninstall: ### remove what install put there
-	packaging/install.sh "$(TARGET)" --remove
+	deploy/packaging/install.sh "$(TARGET)" --remove
 
 package: ## a .deb, and archives for Linux, macOS and Windows, in dist/ (SYSTEMS=linux for fewer; GOARCH=arm64 for another Linux)
-	packaging/package.sh "$(VERSION)"
+	deploy/packaging/package.sh "$(VERSION)"
 
 quick: ## short unit tests and a few black-box tests; needs only Go
 	@$(GO) run ./tests/run quick
@@ -149,8 +150,8 @@ test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ### find a slow request in Jaeger; 
 bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
 
-test-console: deps-console console/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
-	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
+test-console: deps-console $(CONSOLE)/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
+	cd $(CONSOLE) && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
 test-all: lint bench-instructions ## lint, the count of instructions, and all suites with one summary; run it before a release
 	$(call suites,unit blackbox race-all engines long rehearsal install arm64 kubernetes controller gateway-api)
@@ -161,18 +162,18 @@ fuzz: ### every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faste
 structure: ### files that a request enters, rings of files, lines of code (CHECKOUT=another directory)
 	@$(GO) run ./tests/structure "$(CHECKOUT)"
 
-console/node_modules: console/package-lock.json
+$(CONSOLE)/node_modules: $(CONSOLE)/package-lock.json
 	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }
-	cd console && npm ci
+	cd $(CONSOLE) && npm ci
 
 tests/testdata/%/node_modules: tests/testdata/%/package-lock.json
 	cd $(<D) && npm ci --ignore-scripts --no-audit --no-fund
 
-lint-console: deps-lint console/node_modules ### the console's linter and types
-	cd console && npm run -s lint
+lint-console: deps-lint $(CONSOLE)/node_modules ### the console's linter and types
+	cd $(CONSOLE) && npm run -s lint
 
-lint-site: deps-lint console/node_modules ### the linters and types for the scripts of the manual's site
-	cd console && npx biome check --error-on-warnings --config-path . ../scripts/site && npx tsc --project ../scripts/site
+lint-site: deps-lint $(CONSOLE)/node_modules ### the linters and types for the scripts of the manual's site
+	cd $(CONSOLE) && npx biome check --error-on-warnings --config-path . "$(CURDIR)/scripts/site" && npx tsc --project "$(CURDIR)/scripts/site"
 	pyflakes3 scripts/site
 	mypy --strict --follow-imports silent --cache-dir bin/mypy-cache scripts/site/hooks.py
 
@@ -191,16 +192,16 @@ lint: lint-console lint-site lint-all lint-new lint-systems ## all linters, in a
 docs: ## build the manual as a site with search → bin/site; needs Material for MkDocs (apt-get install mkdocs-material)
 	@command -v mkdocs >/dev/null || { echo "MkDocs is missing: run apt-get install mkdocs-material" >&2; exit 1; }
 	rm -rf bin/site-source && mkdir -p bin/site-source/assets
-	cp -r console/web/fonts console/web/icon.svg scripts/site/site.css bin/site-source/assets
-	tar -c --exclude '*.go' *.md LICENSE Dockerfile config.example.yaml docs deploy examples packaging \
-		tests/robustness/README.md analytics/evaluation/testdata/SOURCE.md | tar -xC bin/site-source
+	cp -r $(CONSOLE)/web/fonts $(CONSOLE)/web/icon.svg scripts/site/site.css bin/site-source/assets
+	tar -c --exclude '*.go' --exclude '*.pgo' *.md LICENSE Dockerfile config.example.yaml docs deploy examples \
+		tests/robustness/README.md internal/monitor/analytics/evaluation/testdata/SOURCE.md | tar -xC bin/site-source
 	sed -i -E 's/\[([^]]*)\]\([^):]*\.(go|txt|yml)\)/\1/g' bin/site-source/CONTRIBUTING.md # The site has no source code.
 	PYTHONDONTWRITEBYTECODE=1 mkdocs build --strict
 	if command -v node >/dev/null; then node scripts/site/check.mjs; fi
 	@echo "To read and search it, run: python3 -m http.server -b 127.0.0.1 -d bin/site 8090"
 
 reference: ### write the manual's references from the code: configuration, metrics, commands, API, the Policy CRD and the charts' version
-	$(GO) test ./config ./telemetry ./cli ./app ./internal/base/release -run '^TestReference$$' -update
+	$(GO) test ./internal/config ./internal/telemetry ./internal/cli ./internal/app ./internal/base/release -run '^TestReference$$' -update
 	$(if $(CONTROLLER),$(GO) -C controller test ./internal/policyapi -run '^TestReference$$' -update)
 
 fmt: ### gofmt every file

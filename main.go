@@ -6,8 +6,8 @@ import (
 	"runtime"
 	_ "time/tzdata" // quotas name time zones that the machine may lack
 
-	"weir/cli"
 	"weir/internal/base/release"
+	"weir/internal/cli"
 )
 
 // version can be replaced at link time, with -X main.version.

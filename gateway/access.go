@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"weir/gateway/request"
+	"weir/gateway/request/blocklist"
 	"weir/gateway/verdict"
-	"weir/internal/match/blocklist"
 	"weir/internal/net/acmepath"
 	"weir/internal/net/iprange"
 )

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/request"
 	"weir/tls"
 )

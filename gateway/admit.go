@@ -3,13 +3,13 @@ package gateway
 import (
 	"slices"
 
-	"weir/gateway/internal/auth"
-	"weir/gateway/internal/doubts"
-	"weir/gateway/internal/jsoncall"
+	"weir/gateway/auth"
+	"weir/gateway/doubts"
+	"weir/gateway/jsoncall"
 	"weir/gateway/policy"
 	"weir/gateway/request"
+	"weir/gateway/request/blocklist"
 	"weir/gateway/verdict"
-	"weir/internal/match/blocklist"
 )
 
 // This file decides whether a caller may use a route. Listeners, forward auth and explanations call Admit. Checks and Envoy's calls

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 const threePolicies = `

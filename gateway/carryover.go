@@ -3,8 +3,8 @@ package gateway
 import (
 	"slices"
 
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
-	"weir/gateway/tunnel"
 )
 
 // This file decides which tunnels and event streams outlive a reload. Their access is checked separately, by judgeStream.

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/internal/auth"
-	"weir/gateway/internal/jsoncall"
+	"weir/gateway/auth"
+	"weir/gateway/jsoncall"
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 )
 
 // This file takes a check through the steps of admit.go.

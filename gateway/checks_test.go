@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/gateway/request/blocklist"
 	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/match/blocklist"
 )
 
 const acmesKey = "the-key-of-acme-for-checks"

@@ -1,6 +1,6 @@
 package gateway
 
-import "weir/config"
+import "weir/internal/config"
 
 // installCustomers gives the directory the customers of the file. A stored change leaves them as they are, and costs nothing here.
 func (g *Gateway) installCustomers(c *config.Config) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"weir/gateway/policy"
-	"weir/internal/match/blocklist"
+	"weir/gateway/request/blocklist"
 )
 
 // site is a gateway before an endpoint that echoes the body and the header X-Tag.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 )
 

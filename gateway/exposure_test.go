@@ -13,11 +13,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/config"
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/request"
-	"weir/gateway/route"
-	"weir/telemetry"
+	"weir/internal/config"
+	"weir/internal/match/route"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"weir/gateway/verdict"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // failure reports whether a request that has ended counts against its route, and why. What the gateway does on purpose

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
-	"weir/gateway/tunnel"
 )
 
 // events is an endpoint: two events and a half, and then nothing until the client leaves.

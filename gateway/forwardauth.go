@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 	"weir/tls"
 )

@@ -3,7 +3,7 @@ package gateway
 import (
 	"hash/maphash"
 
-	"weir/usage"
+	"weir/internal/usage"
 )
 
 // hashCache keeps the keyed hashes of the latest secret values for the access log, where each would cost two rounds of SHA-256.

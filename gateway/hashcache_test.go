@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"weir/usage"
+	"weir/internal/usage"
 )
 
 func TestHashCacheAgreesWithItsScheme(t *testing.T) {

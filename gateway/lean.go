@@ -1,8 +1,8 @@
 package gateway
 
 import (
-	"weir/config"
-	"weir/gateway/internal/jsoncall"
+	"weir/gateway/jsoncall"
+	"weir/internal/config"
 )
 
 // A request may stay at a pool for days, while reloads replace the configuration many times. So each snapshot and each route has

@@ -14,11 +14,11 @@ import (
 	"time"
 	"weak"
 
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
-	"weir/gateway/tunnel"
-	"weir/telemetry"
-	"weir/telemetry/otlp"
-	"weir/usage"
+	"weir/internal/telemetry"
+	"weir/internal/telemetry/otlp"
+	"weir/internal/usage"
 )
 
 const (

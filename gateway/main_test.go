@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/config"
-	"weir/telemetry"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -4,11 +4,11 @@ import (
 	"net/http"
 	"slices"
 
-	"weir/gateway/internal/auth"
-	"weir/gateway/internal/doubts"
+	"weir/gateway/auth"
+	"weir/gateway/doubts"
 	"weir/gateway/request"
+	"weir/gateway/request/blocklist"
 	"weir/gateway/verdict"
-	"weir/internal/match/blocklist"
 )
 
 // Match is where a request goes.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/request"
-	"weir/internal/match/blocklist"
+	"weir/gateway/request/blocklist"
 	"weir/tls"
 )
 

@@ -8,7 +8,7 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 )
 
 // This file decides whose account a request's memory counts in. See package budget.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 )
 
 func awaitHeld(t *testing.T, g *Gateway, most int64) {

@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"slices"
 
-	"weir/gateway/internal/modelapi"
-	"weir/gateway/recode"
 	"weir/gateway/request"
+	"weir/gateway/request/modelapi"
 	"weir/gateway/transform"
+	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
 )
 

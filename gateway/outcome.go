@@ -7,13 +7,13 @@ import (
 	"net/netip"
 	"time"
 
-	"weir/gateway/grpc"
-	"weir/gateway/tunnel"
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/internal/observe/outcome"
-	"weir/internal/observe/pathgroup"
-	"weir/telemetry"
+	"weir/internal/net/grpc"
+	"weir/internal/telemetry"
+	"weir/internal/telemetry/outcome"
+	"weir/internal/telemetry/pathgroup"
 )
 
 // This file gives each request and each failed connection its outcome.

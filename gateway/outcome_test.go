@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"weir/config"
 	"weir/gateway/verdict"
-	"weir/internal/observe/outcome"
-	"weir/internal/observe/pathgroup"
+	"weir/internal/config"
+	"weir/internal/telemetry/outcome"
+	"weir/internal/telemetry/pathgroup"
 )
 
 // refusedFor returns a request that the gateway has refused.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"weir/gateway/cache"
-	"weir/gateway/caching"
+	"weir/gateway/cache/caching"
 )
 
 // TestOutdatedIsTold: what an unsafe request makes out of date is gathered for the others, once, in frames that fit, and they forget it.

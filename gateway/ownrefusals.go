@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 
-	"weir/config"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/verdict"
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // OwnUsage returns the usage of the payer with these dimension values. Its errors are those of [report.Callers.Report].

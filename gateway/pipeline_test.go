@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/load"
 	"weir/gateway/policy"
+	"weir/gateway/pool/load"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"

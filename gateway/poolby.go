@@ -1,10 +1,10 @@
 package gateway
 
 import (
-	"weir/config"
-	"weir/gateway/caching"
+	"weir/gateway/cache/caching"
 	"weir/gateway/pool"
 	"weir/gateway/transform"
+	"weir/internal/config"
 )
 
 // Target is a pool of a route or a fixed response of its split, with its share of the requests.

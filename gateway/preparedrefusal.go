@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"weir/gateway/internal/modelapi"
+	"weir/gateway/request/modelapi"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
-	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"

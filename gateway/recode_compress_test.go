@@ -15,7 +15,7 @@ import (
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/zstd"
 
-	"weir/gateway/compress"
+	"weir/internal/net/compress"
 	"weir/internal/net/http1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"weir/gateway/recode"
+	"weir/gateway/transform/recode"
 )
 
 // TestLongJSONIsNotAskedFor: a declared length over the limit is refused at once, without 100 Continue.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/recode"
+	"weir/gateway/transform/recode"
 )
 
 // sent is a request with a body of its own framing, and its fields as NAME: VALUE.

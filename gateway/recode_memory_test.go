@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"weir/gateway/recode"
 	"weir/gateway/relay"
+	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
 )
 

@@ -9,14 +9,14 @@ import (
 	"time"
 	"unsafe"
 
-	"weir/config"
-	"weir/gateway/grpc"
-	"weir/gateway/internal/modelapi"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
 	"weir/gateway/request"
+	"weir/gateway/request/modelapi"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 	"weir/limiter"
 )

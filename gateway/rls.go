@@ -11,18 +11,18 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
-	"weir/gateway/grpc"
-	"weir/gateway/internal/rls"
 	"weir/gateway/policy"
 	"weir/gateway/request"
+	"weir/gateway/rls"
 	"weir/gateway/verdict"
 	"weir/internal/base/credential"
 	"weir/internal/base/mono"
 	"weir/internal/base/printable"
+	"weir/internal/config"
+	"weir/internal/config/resolved"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
-	"weir/internal/settings/resolved"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // This file answers Envoy's rate limit service on a listener with decide: rls.

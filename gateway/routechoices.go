@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // This file finds where the choice of a route matters, because the route has an access control or a limit that others lack.

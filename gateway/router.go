@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"weir/config"
 	"weir/gateway/request"
-	"weir/gateway/route"
+	"weir/internal/config"
+	"weir/internal/match/route"
 	"weir/internal/match/routing"
 )
 

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/servicecall"
 	"weir/gateway/request"
+	"weir/gateway/request/servicecall"
 	"weir/internal/base/mono"
-	"weir/internal/observe/responses"
-	"weir/internal/settings/resolved"
+	"weir/internal/config/resolved"
+	"weir/internal/telemetry/responses"
 )
 
 // This file connects the pipeline to service_calls. Package servicecall has the header, and package pool the effect on queues.

@@ -9,7 +9,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/shortage"
+	"weir/internal/base/shortage"
 	"weir/tls"
 )
 

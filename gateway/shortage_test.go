@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/gateway/recode"
+	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 )
 
 func TestNoteShortage(t *testing.T) {

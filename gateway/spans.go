@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/socket"
-	"weir/telemetry"
-	"weir/telemetry/otlp"
+	"weir/internal/telemetry"
+	"weir/internal/telemetry/otlp"
 )
 
 // briefStage is the time below which a stage gets no span. Attempts always get one.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/request"
-	"weir/gateway/route"
 	"weir/gateway/verdict"
+	"weir/internal/config"
+	"weir/internal/match/route"
 	"weir/internal/match/routing"
 )
 

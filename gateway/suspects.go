@@ -3,12 +3,12 @@ package gateway
 import (
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/auth"
+	"weir/gateway/auth"
 	"weir/gateway/policy"
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/internal/base/credential"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 )
 
 // IsAuthLimit reports whether name is one of the limits that [Gateway.Suspects] lists as a policy.

@@ -21,7 +21,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -11,7 +11,7 @@ import (
 	"weir/balancer"
 	"weir/internal/base/backoff"
 	"weir/internal/base/credential"
-	"weir/internal/observe/outcome"
+	"weir/internal/telemetry/outcome"
 )
 
 // This file runs the judge of package outcome, and reports what it finds.

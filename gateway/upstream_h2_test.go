@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/http2"
 
 	"weir/gateway/pool"
+	"weir/gateway/pool/upstream"
 	"weir/gateway/request"
-	"weir/gateway/upstream"
 	"weir/internal/base/mono"
 	"weir/internal/net/h2"
 	"weir/internal/net/h2/h2test"

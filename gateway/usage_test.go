@@ -12,8 +12,8 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/request"
+	"weir/internal/usage"
 	"weir/tls"
-	"weir/usage"
 )
 
 const tenantPays = "dimensions: [{name: tenant, from: 'header:x-tenant', default: acme}]\nusage: {by: [tenant]%s}\n"

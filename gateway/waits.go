@@ -3,13 +3,13 @@ package gateway
 import (
 	"net/http"
 
-	"weir/gateway/grpc"
-	"weir/gateway/internal/servicecall"
 	"weir/gateway/pool"
+	"weir/gateway/request/servicecall"
 	"weir/gateway/verdict"
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
-	"weir/internal/observe/responses"
+	"weir/internal/net/grpc"
+	"weir/internal/telemetry/responses"
 )
 
 // This file measures how long clients wait for their response headers, and where that time goes.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // countFleet is three nodes that share some counts.

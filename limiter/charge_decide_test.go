@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/keyowner"
+	"weir/limiter/keyowner"
 )
 
 func TestUnitsOfAWaitingChargeCauseNoFinalRefusal(t *testing.T) {

@@ -2,8 +2,8 @@ package limiter
 
 import (
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
-	"weir/internal/fleet/keyowner"
+	"weir/limiter/escrow"
+	"weir/limiter/keyowner"
 )
 
 // step is one limiter's part of a Charge.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // Soon is the Retry of a request whose units may be free in a moment: they are reserved, or another gateway holds them.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // countNode is a gateway with two shared counts, whose messages a test carries by hand.

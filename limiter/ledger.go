@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/keyowner"
+	"weir/limiter/keyowner"
 )
 
 // maxLedgerTiers bounds the tiers that a ledger keeps prepared. Adaptive limits bring new numbers all the time.

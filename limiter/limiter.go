@@ -9,7 +9,7 @@ import (
 	"unsafe"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // DefaultMaxBytes holds about 1.1 million active keys.

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
-	"weir/internal/fleet/keyowner"
+	"weir/limiter/escrow"
+	"weir/limiter/keyowner"
 )
 
 // owned connects a Limiter to the owners of its keys. Package keyowner has the protocol.

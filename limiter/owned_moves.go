@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/keyowner"
+	"weir/limiter/keyowner"
 )
 
 // This file moves what keys have spent between their owners and the gossip, another table, or the disk.

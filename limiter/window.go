@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // windows are the fixed windows and quotas: at most limit units in each period. A bucket's x is the number of the period it has

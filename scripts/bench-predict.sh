@@ -3,8 +3,8 @@
 set -u
 load=$(cut -d' ' -f1 /proc/loadavg)
 failed=
-simulated=$(${GO:-go} test ./predict -run '^TestSimulation$' -count 1 -v) || failed=1
-random=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./predict -run '^TestRandomLosses$' -count 1 -v) || failed=1
+simulated=$(${GO:-go} test ./shaping/predict -run '^TestSimulation$' -count 1 -v) || failed=1
+random=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./shaping/predict -run '^TestRandomLosses$' -count 1 -v) || failed=1
 real=$(WEIR_PREDICT_FULL=1 ${GO:-go} test ./tests/overload -run '^TestLongPredictDays$' -count 1 -v) || failed=1
 
 table() {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 // This file makes the queue follow the overload controller. A limit that is being tested may be a false alarm, so its queue is

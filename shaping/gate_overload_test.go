@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 var queuesInTests = GateConfig{Limit: 1, MaxLength: 3, MaxWait: time.Second, LongWait: 10 * time.Second}

@@ -7,7 +7,7 @@ import (
 
 	corelane "weir/internal/base/lane"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 // tuner is an estimator and its mutex.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 const shortWait = 500 * time.Millisecond

@@ -1,6 +1,6 @@
 package shaping
 
-import "weir/internal/capacity/overload"
+import "weir/shaping/overload"
 
 // gradient is the overload controller as an Estimator, which always has a limit. A gate runs a controller of its own, and takes
 // only the settings from here.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
-	"weir/internal/observe/pathgroup"
+	"weir/internal/telemetry/pathgroup"
+	"weir/shaping/overload"
 )
 
 type call struct {

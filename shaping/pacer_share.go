@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/htb"
+	"weir/shaping/htb"
 )
 
 // How flows share a total: generalized processor sharing (Parekh and Gallager, 1993) with a floor and a ceiling to each share,

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/htb/htbtest"
+	"weir/shaping/htb/htbtest"
 )
 
 // crowd is connections that write through Pacers, in simulated time.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/capacity/htb"
+	"weir/shaping/htb"
 )
 
 // Key identifies a flow: a keyed hash of its dimension values.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"weir/internal/remote/outbound"
-	"weir/tls/internal/dns01"
+	"weir/tls/dns01"
 )
 
 // maxOrders is how many orders a gateway makes at once.

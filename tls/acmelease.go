@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
-	"weir/tls/internal/dns01"
+	"weir/tls/dns01"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/acme"
 
 	"weir/internal/base/backoff"
-	"weir/tls/internal/dns01"
+	"weir/tls/dns01"
 )
 
 // The challenge types.

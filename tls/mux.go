@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/acme"
 
 	"weir/internal/base/lane"
-	"weir/internal/capacity/shortage"
+	"weir/internal/base/shortage"
 	"weir/internal/net/socket"
 )
 

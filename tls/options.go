@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/acme"
 	"golang.org/x/net/idna"
 
-	"weir/tls/internal/dns01"
+	"weir/tls/dns01"
 )
 
 // ClientAuth is the client certificate mode.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"weir/internal/capacity/shortage"
+	"weir/internal/base/shortage"
 )
 
 // This file makes room at a listener that is nearly full. See MuxOptions.Evict.

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"weir/gateway/internal/grpcstream"
+	"weir/internal/net/grpcstream"
 	"weir/internal/net/http1"
 )
 

@@ -3,8 +3,8 @@ package client
 import (
 	"testing"
 
-	"weir/config"
-	"weir/telemetry"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 )
 
 func TestCallsLiftOnlyDefaultLimits(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/gateway/conn"
 	"weir/gateway/request"
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
+	"weir/internal/net/conn"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
 	"weir/internal/net/socket"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"weir/gateway/conn"
+	"weir/internal/net/conn"
 	"weir/internal/net/h3"
 	"weir/internal/net/http1"
 	"weir/tls"

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
+	"weir/internal/config"
+	"weir/internal/config/resolved"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
-	"weir/internal/settings/resolved"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // Listener is a compiled listener. It is immutable once SetListeners has it.

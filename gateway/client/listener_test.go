@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // TestAllowance moves so many bytes after each pause, for an hour or until the allowance ends.

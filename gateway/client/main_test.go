@@ -13,10 +13,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/config"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 	"weir/internal/net/http1"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"net/http"
 
-	"weir/gateway/conn"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
 	"weir/internal/net/socket"
 )

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"weir/gateway/conn"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
 	"weir/internal/net/socket"

@@ -20,8 +20,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/sys/unix"
 
-	"weir/gateway/conn"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
 	"weir/tls"

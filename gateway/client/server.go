@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/conn"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
-	"weir/telemetry"
+	"weir/internal/net/conn"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"weir/gateway/conn"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
 )
 

@@ -3,8 +3,8 @@ package client
 import (
 	"slices"
 
-	"weir/config"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 	"weir/internal/net/vhost"
 	"weir/tls"
 )

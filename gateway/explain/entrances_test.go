@@ -21,12 +21,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"pgregory.net/rapid"
 
-	"weir/config"
 	"weir/gateway"
 	"weir/gateway/policy"
+	"weir/gateway/request/blocklist"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/internal/match/blocklist"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -1,8 +1,8 @@
 package explain
 
 import (
-	"weir/config"
 	"weir/internal/base/printable"
+	"weir/internal/config"
 )
 
 // guardsOf describes what decides who may use a route, apart from the kinds of credentials.

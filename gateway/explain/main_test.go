@@ -18,9 +18,9 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"weir/config"
 	"weir/gateway"
-	"weir/telemetry"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestGuardsOfARoute(t *testing.T) {

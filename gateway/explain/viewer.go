@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // This file takes the values of variables out of an explanation. It goes through the finished JSON, so it covers every field

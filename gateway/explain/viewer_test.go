@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestViewerSeesNoVariable(t *testing.T) {

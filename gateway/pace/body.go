@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/bandwidth"
 	"weir/shaping"
+	"weir/shaping/bandwidth"
 )
 
 const (

@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/bandwidth"
+	"weir/internal/config"
 	"weir/internal/match/expr"
 	"weir/shaping"
+	"weir/shaping/bandwidth"
 )
 
 // class is the flows of one override, or those that match none.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/internal/base/need"
-	"weir/internal/capacity/htb/htbtest"
+	"weir/shaping/htb/htbtest"
 )
 
 // tenants is some tenants with the same override, and what the oracle needs to know about them.

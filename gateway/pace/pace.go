@@ -15,12 +15,12 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/identity"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/bandwidth"
+	"weir/internal/config"
 	"weir/shaping"
+	"weir/shaping/bandwidth"
 )
 
 const maxFlows = 1 << 16 // that a rule tells apart at once; about 15 MB

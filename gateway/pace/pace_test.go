@@ -3,9 +3,9 @@ package pace
 import (
 	"testing"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/limiter"
 	"weir/tls"
 )

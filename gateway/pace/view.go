@@ -8,8 +8,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/bandwidth"
-	"weir/telemetry"
+	"weir/internal/telemetry"
+	"weir/shaping/bandwidth"
 )
 
 // View is one direction of a rule, as the admin API shows it. Flows, Waiting and Bytes are those of this gateway.

@@ -12,8 +12,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/bandwidth"
 	"weir/limiter"
+	"weir/shaping/bandwidth"
 	"weir/tls"
 )
 

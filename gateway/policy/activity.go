@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"weir/gateway/internal/busiest"
-	"weir/gateway/quota"
+	"weir/gateway/policy/busiest"
+	"weir/gateway/policy/quota"
 	"weir/internal/base/mono"
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 const (

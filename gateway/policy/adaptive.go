@@ -8,7 +8,7 @@ import (
 
 	"weir/internal/base/mono"
 	"weir/limiter"
-	"weir/predict"
+	"weir/shaping/predict"
 )
 
 // Adaptation is the current limit of an adaptive policy, for requests without an override.

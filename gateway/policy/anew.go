@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/base/identity"
-	"weir/internal/fleet/escrow"
+	"weir/internal/config"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // Anew returns a warning for each limit that would forget what was spent if s replaced old. It ignores concurrency limits and windows

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/match/expr"
 	"weir/limiter"

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/gateway/request/cost"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/internal/fleet/escrow"
+	"weir/limiter/escrow"
 )
 
 // CustomerQuota reads a quota that has one count for each customer. It spends nothing.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/gateway/request/cost"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/limiter"

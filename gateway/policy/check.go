@@ -12,14 +12,14 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"weir/gateway/request"
-	"weir/gateway/route"
+	"weir/gateway/request/blocklist"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/internal/match/blocklist"
+	"weir/internal/match/route"
 	"weir/internal/net/http1"
+	"weir/internal/usage"
 	"weir/limiter"
-	"weir/strict"
-	"weir/usage"
+	"weir/limiter/strict"
 )
 
 // CheckQuestion asks whether a caller may spend.

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/respell"
-	"weir/gateway/internal/tenant"
+	"weir/gateway/policy/respell"
 	"weir/gateway/request"
+	"weir/gateway/request/tenant"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 	"weir/internal/match/expr"
 	"weir/limiter"
 )

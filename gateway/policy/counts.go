@@ -6,8 +6,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // maxRetention bounds how long the counts of a past period stay on disk.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/internal/base/mono"
-	"weir/store"
+	"weir/internal/files/store"
 )
 
 const tenants = oneRoute + "dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: plan, from: 'header:x-plan'}]\n"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/internal/customer"

@@ -9,7 +9,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 // This file decides whether a request is within its limits.

@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
+	"weir/internal/config"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // This file counts different values, for policies with `distinct`. Such a policy has two ordinary counts. One counts the values of

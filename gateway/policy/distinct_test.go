@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 )
 
 // newPair returns the registries of two gateways in a cluster. Their counts exchange nothing unless the test calls carry.

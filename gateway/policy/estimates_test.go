@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/internal/cost"
+	"weir/gateway/request/cost"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"weir/gateway/internal/limitfields"
+	"weir/gateway/policy/limitfields"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/config"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 	"weir/limiter"
 )

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/limiter"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/internal/base/identity"
-	"weir/internal/fleet/escrow"
 	"weir/internal/match/expr"
+	"weir/limiter/escrow"
 )
 
 // Counts on disk, in the store and at other gateways are found by the identities of this file, so they must never change.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"weir/gateway/internal/servicecall"
 	"weir/gateway/request"
+	"weir/gateway/request/servicecall"
 	"weir/internal/base/mono"
 )
 

@@ -1,8 +1,8 @@
 package policy
 
 import (
-	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/config"
 )
 
 // Lean returns a set with only what a bill needs after Charge: for retries, response headers, settling and usage. It has no

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/clienttimeout"
-	"weir/gateway/internal/turns"
+	"weir/gateway/policy/turns"
+	"weir/gateway/request/clienttimeout"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/limiter"

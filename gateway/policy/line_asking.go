@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/turns"
+	"weir/gateway/policy/turns"
 	"weir/internal/base/mono"
 	"weir/limiter"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/usedup"
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
+	"weir/gateway/policy/usedup"
 	"weir/internal/base/mono"
 	"weir/limiter"
 )

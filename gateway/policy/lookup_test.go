@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/limiter"

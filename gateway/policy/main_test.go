@@ -7,12 +7,12 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 	"weir/tls"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/gateway/internal/busiest"
+	"weir/gateway/policy/busiest"
 	"weir/internal/base/mono"
 	"weir/limiter"
 )

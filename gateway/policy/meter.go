@@ -6,14 +6,14 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/identity"
+	"weir/internal/config"
 	"weir/internal/match/expr"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
 	"weir/limiter"
-	"weir/usage"
-	"weir/usage/invoice"
 )
 
 // The Item of a usage.ID is the sum of the hashes of its route, its plan and its policies, where the totals are the policy "".

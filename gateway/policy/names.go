@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/gateway/internal/busiest"
-	"weir/gateway/quota"
+	"weir/gateway/policy/busiest"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/base/credential"
 )

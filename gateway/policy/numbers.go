@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/internal/customer"
 	"weir/limiter"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"weir/gateway/internal/modelapi"
 	"weir/gateway/request"
+	"weir/gateway/request/modelapi"
 )
 
 // chargeChat charges a chat call with 10 tokens of input. Each limit is a part of a policy that counts tokens.

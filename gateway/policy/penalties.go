@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/busiest"
+	"weir/gateway/policy/busiest"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/penalty"
+	"weir/internal/config"
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/penalty"
+	"weir/limiter/strict"
 )
 
 // This file applies penalties to requests. Package penalty keeps them.

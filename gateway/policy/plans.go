@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 )
 
 // plan is a compiled config.Plan.

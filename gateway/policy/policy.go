@@ -12,18 +12,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/respell"
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
+	"weir/gateway/policy/respell"
+	"weir/gateway/policy/traffic"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/internal/customer"
 	"weir/internal/match/expr"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/simulate/traffic"
-	"weir/strict"
-	"weir/telemetry"
+	"weir/limiter/strict"
 )
 
 // Pool is what an adaptive limit needs to know about a pool. Only [Registry.Tick] calls it.

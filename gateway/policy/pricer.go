@@ -4,10 +4,10 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
-	"weir/usage"
-	"weir/usage/invoice"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
 )
 
 // pricer gives policies the prices that an invoice would use.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"slices"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/internal/base/mono"
 	"weir/internal/base/timeslice"
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {

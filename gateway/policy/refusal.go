@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/cost"
+	"weir/gateway/request/cost"
 	"weir/gateway/verdict"
+	"weir/internal/usage/invoice"
 	"weir/limiter"
-	"weir/usage/invoice"
 )
 
 // This file describes a refusal to the client.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/limiter"
 )
 

@@ -4,11 +4,11 @@ import (
 	"regexp"
 	"time"
 
-	"weir/config"
-	"weir/gateway/internal/cost"
 	"weir/gateway/request"
-	"weir/internal/fleet/escrow"
+	"weir/gateway/request/cost"
+	"weir/internal/config"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // Limit describes one limiter: a policy with the numbers of one override, or of none.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/fleet/penalty"
 	"weir/limiter"
+	"weir/limiter/penalty"
 )
 
 // ErrStoreDown says that a reset did not reach the store of strict policies.

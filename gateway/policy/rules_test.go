@@ -14,9 +14,9 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/base/need"
-	"weir/internal/fleet/escrow"
-	"weir/internal/fleet/penalty"
 	"weir/limiter"
+	"weir/limiter/escrow"
+	"weir/limiter/penalty"
 )
 
 const byUser = oneRoute + "dimensions: [{name: user, from: 'header:x-user'}]\n"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/gateway/request/cost"
 	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/match/expr"

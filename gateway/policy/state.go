@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 // This file gives each variant the state that it counts in, and keeps that through edits.

@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"time"
 
-	"weir/config"
 	"weir/internal/base/identity"
+	"weir/internal/config"
+	"weir/internal/config/resolved"
 	"weir/internal/remote/outbound"
-	"weir/internal/settings/resolved"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 // This file connects to the store of strict policies.

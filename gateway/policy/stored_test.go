@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
+	"weir/internal/files/store"
 	"weir/limiter"
-	"weir/store"
 )
 
 func TestCountsOfFormat1Open(t *testing.T) {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"weir/gateway/internal/usedup"
+	"weir/gateway/policy/usedup"
 	"weir/internal/base/mono"
 	"weir/limiter"
-	"weir/strict"
+	"weir/limiter/strict"
 )
 
 // strictStore is a *strict.Store. If a field named that type, every package above this one would compile the Redis client's

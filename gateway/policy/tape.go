@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"strconv"
 
-	"weir/gateway/internal/busiest"
+	"weir/gateway/policy/busiest"
+	"weir/gateway/policy/traffic"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/limiter"
-	"weir/simulate/traffic"
 )
 
 // installTapes gives each policy its tape. A tape lasts as long as the policy's buckets, unless a dimension becomes secret.

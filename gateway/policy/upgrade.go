@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
-	"weir/gateway/quota"
+	"weir/gateway/policy/quota"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // Older versions kept a quota per override and scope, and each gateway saved its own part. This file takes in their files.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/predict"
+	"weir/shaping/predict"
 )
 
 // ErrUnknown says that a key has no bucket.

@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"weir/gateway/internal/usedup"
+	"weir/gateway/policy/usedup"
 	"weir/internal/base/mono"
 	"weir/limiter"
 )

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"weir/config"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/limiter"
 )
 

@@ -8,7 +8,7 @@ import (
 	"weir/balancer"
 	"weir/gateway/policy"
 	"weir/internal/base/mono"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // TestAdaptiveComesBack checks that the whole limit is back soon after the trouble, with traffic or without.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"weir/balancer"
+	"weir/gateway/pool/upstream"
 	"weir/gateway/request"
-	"weir/gateway/upstream"
 	"weir/internal/base/mono"
 	"weir/internal/base/system"
 	"weir/internal/net/http1"

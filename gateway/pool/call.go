@@ -3,8 +3,8 @@ package pool
 import (
 	"time"
 
-	"weir/gateway/internal/grpcstream"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpcstream"
 	"weir/internal/net/http1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 )
 

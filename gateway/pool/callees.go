@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/internal/servicecall"
+	"weir/gateway/request/servicecall"
 	"weir/internal/base/mono"
-	"weir/internal/settings/resolved"
+	"weir/internal/config/resolved"
 )
 
 // This file finds the pool at which a service's own calls wait, so that the status doesn't blame the service.

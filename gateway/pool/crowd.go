@@ -4,10 +4,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/work"
 	"weir/shaping"
+	"weir/shaping/work"
 )
 
 // This file counts the requests that find a pool full, so that the status can name the tenant that floods it.

@@ -5,11 +5,11 @@ import (
 	"strconv"
 	"time"
 
-	"weir/gateway/grpc"
-	"weir/gateway/internal/clienttimeout"
 	"weir/gateway/request"
+	"weir/gateway/request/clienttimeout"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/grpc"
-	"weir/gateway/internal/clienttimeout"
+	"weir/gateway/request/clienttimeout"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 )
 

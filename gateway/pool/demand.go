@@ -7,10 +7,10 @@ import (
 
 	"weir/balancer"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/demand"
-	"weir/predict"
+	"weir/internal/telemetry"
 	"weir/shaping"
-	"weir/telemetry"
+	"weir/shaping/demand"
+	"weir/shaping/predict"
 )
 
 // longBody is the time from which a body's hold on its permit counts. Most responses thus touch no further counter.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 const (

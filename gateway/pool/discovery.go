@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/config"
-	"weir/gateway/internal/discovery"
+	"weir/gateway/pool/discovery"
 	"weir/internal/base/mono"
+	"weir/internal/config"
 	"weir/internal/net/socket"
 )
 

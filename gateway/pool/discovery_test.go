@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/config"
-	"weir/gateway/conn"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/conn"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 )
 
 // lookUp compiles a pool named api, and looks its endpoints up.

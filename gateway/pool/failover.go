@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/internal/base/mono"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
+	"weir/internal/net/grpc"
 )
 
 func TestFullPoolOfAnInnerGatewayIsNoFailure(t *testing.T) {

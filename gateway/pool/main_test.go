@@ -10,13 +10,13 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/config"
-	"weir/gateway/conn"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 	"weir/tls"
 )
 

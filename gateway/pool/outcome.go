@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/config"
-	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
-	"weir/internal/observe/pathgroup"
+	"weir/internal/telemetry/pathgroup"
 )
 
 // pathSeed keys the hashes by which balancers tell paths apart.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 )
 
 func TestOutcomeOfAbandonedRequests(t *testing.T) {

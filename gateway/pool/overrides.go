@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
-	"weir/internal/settings/resolved"
+	"weir/internal/config"
+	"weir/internal/config/resolved"
+	"weir/internal/net/grpc"
 )
 
 // This file gives a visit its retry settings and timeouts. They are the pool's, unless the route overrides them.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/config"
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/grpc"
 	"weir/shaping"
 )
 

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"time"
 
-	"weir/gateway/internal/pause"
+	"weir/gateway/pool/pause"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // This file makes a pool with pause_on_429 send nothing for as long as its servers ask.

@@ -1,11 +1,11 @@
 package pool
 
 import (
-	"weir/gateway/conn"
-	"weir/gateway/internal/preempt"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
+	"weir/gateway/pool/preempt"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/shaping"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
 	"weir/shaping"
 )
 

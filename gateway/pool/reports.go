@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 	"weir/internal/net/orca"
 	"weir/shaping"

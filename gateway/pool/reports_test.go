@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/conn"
-	"weir/gateway/grpc"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
+	"weir/internal/telemetry"
 	"weir/shaping"
-	"weir/telemetry"
 )
 
 const byReports = "backpressure: {signals: {cpu: off, memory: off, endpoints: 80%}, load_shedding: {}}\n"

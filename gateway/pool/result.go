@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
-	"weir/gateway/upstream"
+	"weir/gateway/pool/upstream"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 	"weir/shaping"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 )
 
 // TestRetryRules compares every combination of inputs with the rules as the docs state them.

@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/overload"
+	"weir/internal/net/grpc"
 	"weir/shaping"
+	"weir/shaping/overload"
 )
 
 // LeaveSeat gives back the seat, if the request has one.

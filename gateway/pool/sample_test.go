@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/grpc"
-	"weir/internal/capacity/overload"
+	"weir/internal/net/grpc"
 	"weir/shaping"
+	"weir/shaping/overload"
 )
 
 const adaptiveYAML = "backpressure: {concurrency: {algorithm: gradient}}"

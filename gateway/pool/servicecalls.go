@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/internal/servicecall"
-	"weir/gateway/internal/tenant"
 	"weir/gateway/request"
+	"weir/gateway/request/servicecall"
+	"weir/gateway/request/tenant"
 	"weir/internal/base/mono"
 	"weir/shaping"
 )

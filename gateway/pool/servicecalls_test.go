@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/gateway/internal/servicecall"
+	"weir/gateway/request/servicecall"
 	"weir/internal/base/mono"
 	"weir/shaping"
 )

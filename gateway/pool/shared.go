@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/config"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/internal/base/identity"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/permits"
-	"weir/internal/settings/resolved"
+	"weir/internal/config"
+	"weir/internal/config/resolved"
 	"weir/shaping"
+	"weir/shaping/permits"
 )
 
 // This file connects a pool with scope cluster to the permits of the fleet.

@@ -8,7 +8,7 @@ import (
 
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/internal/fleet/permits"
+	"weir/shaping/permits"
 )
 
 func sharedYAML(connections, backpressure string) string {

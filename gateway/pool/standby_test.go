@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/shaping"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"weir/balancer"
-	"weir/gateway/internal/affinity"
+	"weir/gateway/pool/affinity"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"

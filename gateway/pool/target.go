@@ -7,8 +7,8 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/telemetry"
 	"weir/shaping"
-	"weir/telemetry"
 )
 
 // This file admits requests by their latency target, and counts whether they met it.

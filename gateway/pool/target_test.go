@@ -8,8 +8,8 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/telemetry"
 	"weir/shaping"
-	"weir/telemetry"
 )
 
 func TestTargetDue(t *testing.T) {

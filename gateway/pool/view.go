@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/internal/observe/responses"
-	"weir/predict"
+	"weir/internal/net/grpc"
+	"weir/internal/telemetry"
+	"weir/internal/telemetry/responses"
 	"weir/shaping"
-	"weir/telemetry"
+	"weir/shaping/predict"
 )
 
 // View is a pool as the admin API shows it.

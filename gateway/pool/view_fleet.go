@@ -3,10 +3,10 @@ package pool
 import (
 	"math"
 
-	"weir/gateway/load"
+	"weir/gateway/pool/load"
 	"weir/gateway/request"
-	"weir/internal/capacity/work"
 	"weir/shaping"
+	"weir/shaping/work"
 )
 
 // shownTenants is how many tenants a view lists.

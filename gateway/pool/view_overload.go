@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/internal/base/printable"
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 // OverloadView says whether an adaptive limit is holding a pool's requests back, and why.

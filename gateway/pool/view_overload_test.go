@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/capacity/overload"
+	"weir/shaping/overload"
 )
 
 func TestOverloadViewGivesTheReason(t *testing.T) {

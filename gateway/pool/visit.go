@@ -6,19 +6,19 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/gateway/grpc"
-	"weir/gateway/internal/preempt"
-	"weir/gateway/load"
 	"weir/gateway/pace"
+	"weir/gateway/pool/load"
+	"weir/gateway/pool/preempt"
+	"weir/gateway/pool/upstream"
 	"weir/gateway/request"
-	"weir/gateway/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
-	"weir/internal/capacity/work"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
+	"weir/internal/telemetry"
 	"weir/shaping"
-	"weir/telemetry"
+	"weir/shaping/work"
 )
 
 // Client is what a visit needs to know about the client's side.

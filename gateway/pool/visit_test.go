@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"weir/gateway/grpc"
-	"weir/gateway/load"
 	"weir/gateway/pace"
+	"weir/gateway/pool/load"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 	"weir/shaping"
 )

@@ -5,12 +5,12 @@ import (
 	"io"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/internal/spool"
-	"weir/gateway/upstream"
+	"weir/gateway/pool/upstream"
+	"weir/gateway/relay/spool"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/base/system"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 )
 

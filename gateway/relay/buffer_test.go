@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
 	"weir/gateway/client"
-	"weir/gateway/internal/spool"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/gateway/relay/spool"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
-	"weir/telemetry"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 )
 
 // This file recognizes gRPC calls and their streams. Nothing in a call's headers says whether it is unary.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net/http"
 
-	"weir/gateway/conn"
 	"weir/gateway/pool"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
 )
 

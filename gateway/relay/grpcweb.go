@@ -3,7 +3,7 @@ package relay
 import (
 	"net/http"
 
-	"weir/gateway/grpc"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 )
 

@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
+	"weir/internal/net/grpc"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
 )

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"time"
 
-	"weir/gateway/internal/cost"
 	"weir/gateway/pool"
-	"weir/gateway/tunnel"
+	"weir/gateway/relay/tunnel"
+	"weir/gateway/request/cost"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"

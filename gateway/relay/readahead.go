@@ -1,7 +1,7 @@
 package relay
 
 import (
-	"weir/gateway/recode"
+	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
 	"weir/internal/net/http1"
 )

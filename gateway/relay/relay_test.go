@@ -9,16 +9,16 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
 	"weir/gateway/client"
-	"weir/gateway/conn"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
-	"weir/gateway/tunnel"
-	"weir/gateway/upstream"
+	"weir/gateway/pool/upstream"
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/config"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"weir/gateway/client"
-	"weir/gateway/conn"
-	"weir/gateway/internal/cost"
-	"weir/gateway/internal/modelapi"
-	"weir/gateway/load"
-	"weir/gateway/recode"
+	"weir/gateway/pool/load"
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
-	"weir/gateway/tunnel"
+	"weir/gateway/request/cost"
+	"weir/gateway/request/modelapi"
+	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/conn"
 	"weir/internal/net/http1"
 )
 

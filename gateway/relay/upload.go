@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/conn"
-	"weir/gateway/upstream"
+	"weir/gateway/pool/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
+	"weir/internal/net/conn"
 )
 
 // upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read

@@ -1,8 +1,8 @@
 package relay
 
 import (
-	"weir/gateway/internal/modelapi"
-	"weir/gateway/tunnel"
+	"weir/gateway/relay/tunnel"
+	"weir/gateway/request/modelapi"
 	"weir/internal/net/http1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestMakeBlankForgetsTheRequest(t *testing.T) {

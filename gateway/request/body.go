@@ -6,14 +6,14 @@ import (
 	"math/bits"
 	"slices"
 
-	"weir/gateway/internal/cost"
-	"weir/gateway/internal/form"
-	"weir/gateway/internal/modelapi"
+	"weir/gateway/request/cost"
+	"weir/gateway/request/form"
+	"weir/gateway/request/modelapi"
 	"weir/internal/base/mono"
 	"weir/internal/match/caseless"
 	"weir/internal/match/expr"
 	"weir/internal/match/jsondoc"
-	"weir/usage/invoice"
+	"weir/internal/usage/invoice"
 )
 
 // Formats restricts the format of a body. With both bits set, no body can be read.

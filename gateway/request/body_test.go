@@ -3,7 +3,7 @@ package request
 import (
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // TestBodyDimensionsOutlastReviews: a block by model must still find a stream after earlier reloads.

@@ -4,9 +4,9 @@ import (
 	"crypto/sha256"
 	"strings"
 
+	"weir/gateway/request/jwt"
 	"weir/internal/customer"
 	"weir/internal/net/http1"
-	"weir/jwt"
 )
 
 // Caller is who a request has proven to be. The zero value is nobody, as on a route without auth.

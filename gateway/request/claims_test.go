@@ -6,8 +6,8 @@ import (
 	"encoding/base64"
 	"testing"
 
+	"weir/gateway/request/jwt"
 	"weir/internal/match/expr"
-	"weir/jwt"
 )
 
 const claimsSecret = "0123456789abcdef0123456789abcdef"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"weir/config"
-	"weir/gateway/route"
+	"weir/internal/config"
+	"weir/internal/match/route"
 )
 
 // matchReader is a route whose conditions read parts of a request that can be ambiguous.

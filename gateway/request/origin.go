@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/internal/base/credential"
+	"weir/internal/config"
 )
 
 // This file tells the cache where dimensions and credentials come from.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 	"weir/tls"
 )
 

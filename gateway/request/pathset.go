@@ -1,6 +1,6 @@
 package request
 
-import "weir/gateway/route"
+import "weir/internal/match/route"
 
 // PathSet matches a request as if it had another path, in any spelling. It is immutable.
 type PathSet struct {

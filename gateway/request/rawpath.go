@@ -3,7 +3,7 @@ package request
 import (
 	"strings"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 	"weir/internal/match/routing"
 )
 

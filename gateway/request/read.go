@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"weir/gateway/route"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/match/route"
 	"weir/internal/net/http1"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 	"weir/tls"
 )
 

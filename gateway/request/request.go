@@ -14,16 +14,16 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
-	"weir/gateway/grpc"
-	"weir/gateway/internal/modelapi"
-	"weir/gateway/internal/servicecall"
+	"weir/gateway/request/jwt"
+	"weir/gateway/request/modelapi"
+	"weir/gateway/request/servicecall"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/config"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
-	"weir/jwt"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 	"weir/tls"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 	"weir/tls"
 )
 

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/route"
+	"weir/gateway/request/jwt"
 	"weir/internal/base/identity"
+	"weir/internal/config"
 	"weir/internal/match/expr"
 	"weir/internal/match/jsondoc"
+	"weir/internal/match/route"
 	"weir/internal/net/iprange"
-	"weir/jwt"
+	"weir/internal/telemetry"
 	"weir/limiter"
-	"weir/telemetry"
 )
 
 // Rules says how requests are read under one configuration: which proxies are believed, which dimensions there are, and which parts

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // This file is about dimensions that list several sources. An application may read any of them, so their values must agree.

@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"weir/gateway/grpc"
 	"weir/internal/base/mono"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
-	"weir/telemetry"
+	"weir/internal/telemetry"
 )
 
 // Trace is a request's W3C trace context.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 const clientTrace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-"

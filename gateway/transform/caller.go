@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 )
 

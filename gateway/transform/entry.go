@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // ForEntry returns a copy of a route that also makes the header changes of one entry of its split, after its own.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"weir/gateway/pool"
-	"weir/gateway/route"
 	"weir/internal/base/mono"
+	"weir/internal/match/route"
 	"weir/internal/net/http1"
 )
 

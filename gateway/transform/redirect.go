@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/gateway/request"
-	"weir/gateway/route"
 	"weir/gateway/verdict"
+	"weir/internal/config"
+	"weir/internal/match/route"
 	"weir/internal/net/http1"
 )
 

@@ -3,7 +3,7 @@ package transform
 import (
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestRedirectedPath(t *testing.T) {

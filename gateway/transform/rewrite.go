@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"weir/gateway/request"
-	"weir/gateway/route"
+	"weir/internal/match/route"
 	"weir/internal/match/routing"
 	"weir/internal/net/http1"
 )

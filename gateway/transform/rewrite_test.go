@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/config"
+	"weir/internal/config"
 	"weir/internal/match/routing"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"weir/gateway/request"
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // Template is text with ${names} in it, compiled to parts.

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/config"
-	"weir/gateway/internal/servicecall"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
+	"weir/gateway/request/servicecall"
+	"weir/internal/config"
 	"weir/internal/match/routing"
 	"weir/internal/net/http1"
 	"weir/internal/net/socket"

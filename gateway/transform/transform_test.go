@@ -5,10 +5,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/config"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
+	"weir/internal/config"
 	"weir/internal/net/http1"
 	"weir/limiter"
 	"weir/tls"

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"weir/gateway/grpc"
+	"weir/internal/net/grpc"
 	"weir/limiter"
 )
 

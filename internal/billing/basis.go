@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/internal/billing/subscription"
-	"weir/usage"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/report"
+	"weir/internal/usage/subscription"
 )
 
 // basis is all that prices an open month, except its usage.

@@ -19,12 +19,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/config"
+	"weir/internal/cluster/rpc"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/internal/fleet/rpc"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // Usage is the fleet's usage as one survey found it. *report.View implements it.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/usage/invoice"
+	"weir/internal/usage/invoice"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // Order asks to close a month.

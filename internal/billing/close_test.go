@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 var (

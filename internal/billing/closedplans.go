@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/internal/billing/subscription"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/usage"
+	"weir/internal/usage"
+	"weir/internal/usage/subscription"
 )
 
 // billedPlans is the plans by which a closed month has been billed.

@@ -3,7 +3,7 @@ package billing
 import (
 	"slices"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // wholeFleet stands for the gateway in a gap that every gateway finds, so that it makes one alert.

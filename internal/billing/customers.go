@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/internal/billing/subscription"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
+	"weir/internal/usage/subscription"
 )
 
 // listing is what the terms record of a customer in the file.

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"time"
 
-	"weir/usage"
-	"weir/usage/invoice"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
 )
 
 // A document is lines of JSON in gzip. Its name is one of

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/internal/billing/subscription"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
+	"weir/internal/usage/subscription"
 )
 
 // draft is an open month's statement, with what closing it would store.

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // maxCompared bounds the edits whose effect one statement works out, each by pricing the month twice. The oldest count as one.

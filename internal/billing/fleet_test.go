@@ -14,13 +14,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/cluster"
-	"weir/config"
+	"weir/internal/cluster"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // fleet is gateways in memory with one usage store. In a synctest bubble its time begins with January 2000.

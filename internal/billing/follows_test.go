@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/internal/customer"
-	"weir/usage"
+	"weir/internal/usage"
 )
 
 const aDay = 24 * time.Hour

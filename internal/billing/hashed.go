@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/config"
+	"weir/internal/config"
 	"weir/internal/match/expr"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // withHashes returns prices whose conditions name hashed payers by their hashes. A clear value may be an API key,

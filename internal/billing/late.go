@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"weir/config"
 	"weir/internal/base/printable"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // lateMonths is how far back an invoice looks for late usage.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/usage/books"
-	"weir/usage/report"
+	"weir/internal/usage/books"
+	"weir/internal/usage/report"
 )
 
 func gapAround(at time.Time) report.Gap {

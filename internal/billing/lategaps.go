@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // findGaps gives the draft the gaps in what a month served after it was closed, and reports whether one is open.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"weir/control"
 	"weir/internal/billing/billtest"
-	"weir/internal/customer/stored"
+	"weir/internal/control"
+	"weir/internal/control/stored"
 )
 
 // play is a month of one customer at a gateway with a real control store, and the model's record of it.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"weir/cluster"
 	"weir/internal/base/backoff"
-	"weir/internal/fleet/rpc"
+	"weir/internal/cluster"
+	"weir/internal/cluster/rpc"
 )
 
 // The calls between gateways.

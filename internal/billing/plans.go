@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/internal/billing/subscription"
+	"weir/internal/config"
 	"weir/internal/customer"
-	"weir/usage"
-	"weir/usage/report"
+	"weir/internal/usage"
+	"weir/internal/usage/report"
+	"weir/internal/usage/subscription"
 )
 
 // schema describes the payers of invoices, which may have fewer dimensions than those of reports.

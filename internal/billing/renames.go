@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"weir/config"
 	"weir/internal/base/printable"
-	"weir/usage"
+	"weir/internal/config"
+	"weir/internal/usage"
 )
 
 // naming is the way in which prices name routes, or policies.

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/config"
 	"weir/internal/base/backoff"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
-	"weir/usage"
-	"weir/usage/invoice"
-	"weir/usage/report"
+	"weir/internal/config"
+	"weir/internal/usage"
+	"weir/internal/usage/invoice"
+	"weir/internal/usage/report"
 )
 
 // stored returns the invoices of a closed month that q selects. It needs the usage store only for a trace.

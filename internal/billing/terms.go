@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // terms are the parts of a configuration that decide a bill.

@@ -3,7 +3,7 @@ package billing
 import (
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestMoneySetsNoUnits(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/billing/subscription"
+	"weir/internal/cluster/rpc"
 	"weir/internal/customer"
-	"weir/internal/fleet/rpc"
-	"weir/usage"
+	"weir/internal/usage"
+	"weir/internal/usage/subscription"
 )
 
 // This file finds out whether a gateway lacks some customers or some of their plans.

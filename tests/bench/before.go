@@ -40,7 +40,7 @@ func meetsGoal(name string, now, earlier []float64, goal float64) error {
 // earlierBinary returns the path of the binary that before stands for. A file is used as it is. A commit is built into the
 // repository's bin/, with its own profile and with the same compiler settings as `make optimized`.
 func earlierBinary(ctx context.Context, repo, before string) (string, error) {
-	return buildEarlier(ctx, repo, before, "packaging/cpu.pgo")
+	return buildEarlier(ctx, repo, before, "deploy/packaging/cpu.pgo")
 }
 
 // earlierPlainBinary is earlierBinary with the compiler settings of `make build`.
@@ -70,7 +70,7 @@ func buildEarlier(ctx context.Context, repo, before, profile string) (string, er
 	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory is harmless
 
 	if profile != noProfile && exec.CommandContext(ctx, "git", "-C", repo, "cat-file", "-e", commit+":"+profile).Run() != nil {
-		profile = "auto" // Commits up to c18e349 have default.pgo.
+		profile = "packaging/cpu.pgo" // its place in 0.9.0
 	}
 	fmt.Fprintln(os.Stderr, "building", binary)
 	for _, argv := range [][]string{

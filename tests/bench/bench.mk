@@ -20,7 +20,7 @@ bench: bench-tools ## CPU per request for many workloads, latency and memory, co
 	$(BENCH) edge -rounds 6 -duration 3s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-locks: ## time for each request under the locks that a whole gateway or fleet shares, for docs/sizing.md (about 1 min)
-	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./internal/fleet/keyowner ./internal/fleet/permits ./shaping ./gateway/upstream
+	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./limiter/keyowner ./shaping/permits ./shaping ./gateway/pool/upstream
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
@@ -58,7 +58,7 @@ bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of e
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
 bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
-	$(GO) test ./analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
+	$(GO) test ./internal/monitor/analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
 
 # These are for developers. They check bounds or compare two builds, and their reports are not published.
 
@@ -89,7 +89,7 @@ bench-customers: bench-tools ## 100,000 API keys on three gateways: startup, mem
 	$(BENCH) customers -out bin/customers.md $(BENCHFLAGS)
 
 bench-books: | bin/ ## a month of usage in the file and in PostgreSQL: size, queries, folding → bin/books.md (about 12 min, 4 GB of disk)
-	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/bin/books.md $(BENCHFLAGS)
+	$(GO) test ./internal/usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/bin/books.md $(BENCHFLAGS)
 
 bench-invoices: | bin/ ## invoices for 100,000 billing accounts on 40 routes: time and memory → bin/invoices.md (about 9 min)
 	$(GO) test ./tests/billing -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/bin/invoices.md $(BENCHFLAGS)
@@ -101,10 +101,10 @@ soak-usage: bench-tools ## the usage store compared with the clients' counts whi
 	$(BENCH) soak -out bin/usage-soak.md
 
 bench-simulate: | bin/ ## log lines per CPU-second in weir simulate → bin/simulate.md (about 20 s)
-	$(GO) test -pgo=$(PROFILE) ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/bin/simulate.md
+	$(GO) test -pgo=$(PROFILE) ./internal/monitor/simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/bin/simulate.md
 
-bench-console: console/node_modules optimized ## the console's size, first paint and cost to the gateway → bin/console.md (about 3 min)
-	cd console && node test/budget.js >../bin/console.md
+bench-console: $(CONSOLE)/node_modules optimized ## the console's size, first paint and cost to the gateway → bin/console.md (about 3 min)
+	cd $(CONSOLE) && node test/budget.js >"$(CURDIR)/bin/console.md"
 
 bench-load: bench-tools bin/vegeta ## weir load compared with wrk and vegeta on one core → bin/load.md (about 30 s)
 	$(BENCH) load -rounds 3 -duration 3s -out bin/load.md $(BENCHFLAGS)
@@ -120,7 +120,7 @@ bench-permits: bench-tools ## CPU per request with shared permits, compared with
 	$(BENCH) permits -rounds 30 -duration 4s -before "$(BEFORE)" -out bin/permits.md $(BENCHFLAGS)
 
 overload-table: | bin/ ## permits shared by 1 to 30 gateways compared with a single concurrency limit, in simulation → bin/overload-sim.md
-	$(GO) test ./internal/fleet/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/bin/overload-sim.md
+	$(GO) test ./shaping/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/bin/overload-sim.md
 
 oracle-table: ## adaptive concurrency compared with the server's true size as a fixed limit, in simulation → docs/bench/oracle.md
 	$(GO) test ./shaping -run '^TestOracleSimulation$$' -count 1 -timeout 30m -oracle-report $(CURDIR)/docs/bench/oracle.md
@@ -131,6 +131,6 @@ bench-predict: | bin/ ## adaptive rate and concurrency limits with and without a
 fleet-table: | bin/ ## limits shared by 3, 10 and 30 gateways, in simulation → bin/fleet-sim.md
 	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/bin/fleet-sim.md
 
-pgo: bench-tools ## refresh packaging/cpu.pgo from the load of the benchmark, and build with it
+pgo: bench-tools ## refresh deploy/packaging/cpu.pgo from the load of the benchmark, and build with it
 	$(BENCH) pgo -rounds 2 -duration 10s -out $(PROFILE) $(BENCHFLAGS)
 	$(MAKE) optimized

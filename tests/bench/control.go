@@ -12,7 +12,7 @@ import (
 // runControl runs the control store's scenarios one at a time, with their promised bounds. It writes the report even if one fails.
 func runControl(ctx context.Context, opt *options) error {
 	tables, failed := runScenarios(ctx, opt.repo, []string{"./tests/operations", "-run=^TestLongControl", "-parallel=1"}, "WEIR_FLEET_FULL=1")
-	change, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Change", "./control").CombinedOutput()
+	change, err := exec.CommandContext(ctx, "go", "test", "-C", opt.repo, "-run=^$", "-bench=Change", "./internal/control").CombinedOutput()
 	failed = errors.Join(failed, err)
 
 	var b strings.Builder
@@ -25,7 +25,7 @@ func runControl(ctx context.Context, opt *options) error {
 	for _, t := range tables {
 		fmt.Fprintf(&b, "## %s\n\n%s\n", t.name, t.markdown())
 	}
-	fmt.Fprintf(&b, "## Cost of one change\n\n```console\n$ go test -run '^$' -bench Change ./control\n%s```\n", change)
+	fmt.Fprintf(&b, "## Cost of one change\n\n```console\n$ go test -run '^$' -bench Change ./internal/control\n%s```\n", change)
 	if info, err := os.Stat(opt.weir); err == nil {
 		fmt.Fprintf(&b, "\n## Size\n\nThe binary is %.1f MB.\n", float64(info.Size())/1e6)
 	}

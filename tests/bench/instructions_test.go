@@ -52,9 +52,9 @@ func TestOnlyTheWorkOfEveryRequestCounts(t *testing.T) {
 
 func TestPackageOf(t *testing.T) {
 	for function, want := range map[string]string{
-		"weir/gateway.(*Gateway).serve.func1":     "weir/gateway",
-		"github.com/dchest/siphash.Hash128.abi0":  "github.com/dchest/siphash",
-		"slices.Insert[go.shape.[]weir/usage.ID]": "slices",
+		"weir/gateway.(*Gateway).serve.func1":              "weir/gateway",
+		"github.com/dchest/siphash.Hash128.abi0":           "github.com/dchest/siphash",
+		"slices.Insert[go.shape.[]weir/internal/usage.ID]": "slices",
 		"aeshashbody": "aeshashbody",
 	} {
 		if got := packageOf(function); got != want {

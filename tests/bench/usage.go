@@ -170,8 +170,8 @@ func usageShares(ctx context.Context, opt *options, set settings) (string, error
 	table := "\nThe next table comes from a CPU profile of one gateway that saturates a core, with usage, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
 	for _, part := range []struct{ name, functions string }{
 		{"counting, on the request path", `Bill\)\.(Open|FindPayer|jointRow)$|Set\)\.prices$|exchange\)\.record$|Meter\)\.Prefetch$`},
-		{"journal, usage store, events and time series, in the background", `weir/usage/|weir/events|franz-go`},
-		{"creating and exporting spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
+		{"journal, usage store, events and time series, in the background", `weir/internal/usage/|weir/internal/monitor/events|franz-go`},
+		{"creating and exporting spans", `exportSpans|weir/internal/telemetry/otlp|net/http\.\(\*persistConn`},
 	} {
 		out, err := exec.CommandContext(ctx, "go", "tool", "pprof", "-top", "-nodefraction=0", "-focus="+part.functions, profile).Output()
 		share := regexp.MustCompile(`accounting for \S+, ([\d.]+)%`).FindSubmatch(out)

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"weir/internal/base/need"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
+	"weir/internal/usage/pgbooks"
 	"weir/tests/harness"
 	"weir/tests/servers"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/filebooks"
-	"weir/usage/pgbooks"
 )
 
 var (

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"weir/internal/base/need"
+	"weir/internal/usage/invoice"
 	"weir/tests/harness"
 	"weir/tests/servers"
-	"weir/usage/invoice"
 )
 
 // pricedModel reports 100,000 tokens of input, of which 40,000 are cached, and 20,000 of output. The header Want changes that.

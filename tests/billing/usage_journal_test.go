@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"weir/internal/base/need"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
 	"weir/tests/harness"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/filebooks"
 )
 
 const meteredConfig = `

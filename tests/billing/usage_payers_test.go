@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
+	"weir/internal/usage/pgbooks"
 	"weir/tests/harness"
 	"weir/tests/servers"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/filebooks"
-	"weir/usage/pgbooks"
 )
 
 const payersConfig = `

@@ -17,11 +17,11 @@ import (
 
 // everywhere lists the shared locks that any request may take, with the reasons.
 var everywhere = map[string]string{
-	"telemetry.(*AccessLog).put": "the log is one ordered file; the lock covers only the copy of a finished line",
-	"usage.(*Meter).Add":         "usage is exact, and all anonymous requests of a route have one account",
+	"internal/telemetry.(*AccessLog).put": "the log is one ordered file; the lock covers only the copy of a finished line",
+	"internal/usage.(*Meter).Add":         "usage is exact, and all anonymous requests of a route have one account",
 
-	"gateway/upstream.(*idleConns).pop": "a few clients must keep to the newest connections",
-	"gateway/upstream.(*idleConns).put": "the same list",
+	"gateway/pool/upstream.(*idleConns).pop": "a few clients must keep to the newest connections",
+	"gateway/pool/upstream.(*idleConns).put": "the same list",
 }
 
 type scenario struct {
@@ -68,7 +68,7 @@ policies: [{name: running, dimensions: [ip], algorithm: concurrency, limit: 100,
 	{name: "shared open costs", gateways: 3, config: pool + route + `
 policies: [{name: tokens, dimensions: [ip], limit: 100000, window: 1s, scope: cluster, settle: "1"}]
 `, allowed: map[string]string{
-		"internal/fleet/keyowner.(*Node).lock": "the key's owner must hear of each refund and each further cost at once",
+		"limiter/keyowner.(*Node).lock": "the key's owner must hear of each refund and each further cost at once",
 	}},
 	{name: "gradient and shared time", config: pool + route + perClient + `
 backpressure: {signals: {cpu: "off"}, concurrency: {algorithm: gradient, min: 256}, queue: {by: ip, share: time}}

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/usage/invoice"
 	"weir/tests/servers"
-	"weir/usage/invoice"
 )
 
 // The quotas of testdata/fleet.yaml.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/api"
+	"weir/internal/admin/api"
 )
 
 // release is an installation of the chart under the name weir.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/simulate"
+	"weir/internal/monitor/simulate"
 	"weir/tests/harness"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/demo"
 	"weir/internal/base/need"
+	"weir/internal/cli/demo"
 	"weir/tests/harness"
 )
 

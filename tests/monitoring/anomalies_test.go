@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/analytics"
 	"weir/internal/base/need"
+	"weir/internal/monitor/analytics"
 	"weir/tests/harness"
 )
 

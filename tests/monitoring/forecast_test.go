@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/analytics/outlook"
+	"weir/internal/monitor/analytics/outlook"
 	"weir/tests/fixtures"
 	"weir/tests/harness"
 )

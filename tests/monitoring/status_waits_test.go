@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/observe/responses"
+	"weir/internal/telemetry/responses"
 	"weir/tests/harness"
 )
 

@@ -24,9 +24,9 @@ import (
 	otlp "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"weir/internal/usage"
 	"weir/tests/harness"
 	"weir/tests/servers"
-	"weir/usage"
 )
 
 const slowTrace, slowCaller = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/config/bundle"
 	"weir/internal/remote/kubeapi/kubetest"
-	"weir/internal/settings/bundle"
 	"weir/tests/harness"
 )
 

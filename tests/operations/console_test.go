@@ -9,7 +9,7 @@ import (
 	"weir/tests/harness"
 )
 
-// TestLongConsole runs the tests in console/test, which drive Chromium against gateways of their own.
+// TestLongConsole runs the tests in internal/admin/console/test, which drive Chromium against gateways of their own.
 func TestLongConsole(t *testing.T) {
 	need.Long(t)
 	t.Parallel()

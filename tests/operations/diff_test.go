@@ -104,7 +104,7 @@ func TestDiffAgreesWithReload(t *testing.T) {
 func TestDiffOfCheckouts(t *testing.T) {
 	t.Parallel()
 	term := harness.Terminal{T: t, Dir: t.TempDir()}
-	harness.NoError(t, os.CopyFS(term.Dir, os.DirFS("../cli/internal/confdiff/testdata")))
+	harness.NoError(t, os.CopyFS(term.Dir, os.DirFS("../internal/cli/confdiff/testdata")))
 	const checkouts = "cd includes/new && weir diff ../old/weir.yaml weir.yaml"
 	term.Run(checkouts, 0, "the removed route admin", "- listeners[0].deny[0]: 192.0.2.1")
 	term.Run(checkouts+" --fail-on exposure --format markdown", 1, "```diff", "--fail-on exposure: found 1")

@@ -105,8 +105,8 @@ routes: [{name: all, respond: {body: ok}}]
 	w = harness.StartAs(t, config, nil, binary)
 	w.Signal(syscall.SIGABRT)
 	w.Wait(10 * time.Second)
-	if trace := w.Log.String(); !strings.Contains(trace, "weir/app/run.go:") {
-		t.Errorf("after SIGABRT, weir printed %q, want a stack trace with app/run.go", trace)
+	if trace := w.Log.String(); !strings.Contains(trace, "weir/internal/app/run.go:") {
+		t.Errorf("after SIGABRT, weir printed %q, want a stack trace with internal/app/run.go", trace)
 	}
 }
 

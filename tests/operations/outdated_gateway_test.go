@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/cluster"
+	"weir/internal/cluster"
 	"weir/tests/harness"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/api"
-	"weir/overview"
+	"weir/internal/admin/api"
+	"weir/internal/monitor/overview"
 	"weir/tests/fixtures"
 	"weir/tests/harness"
 )

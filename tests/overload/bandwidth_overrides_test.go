@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/internal/base/need"
-	"weir/internal/capacity/htb/htbtest"
+	"weir/shaping/htb/htbtest"
 	"weir/tests/fixtures"
 	"weir/tests/harness"
 )

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"weir/internal/base/need"
-	"weir/loadgen"
+	"weir/internal/cli/loadgen"
 	"weir/tests/harness"
 )
 

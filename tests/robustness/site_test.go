@@ -113,7 +113,7 @@ func newSite(t *testing.T, seed uint64) *site {
 
 // fillInFile takes the file of weir init --fleet, and adds a login limit, a quota, a cache and a second pool.
 func (s *site) fillInFile() {
-	file, err := os.ReadFile("../../cli/fleet.yaml")
+	file, err := os.ReadFile("../../internal/cli/fleet.yaml")
 	must(s.t, err)
 	s.file = string(file)
 	s.replace("# trusted_proxies: [10.0.0.100]", "trusted_proxies: [127.0.0.1]")

@@ -44,14 +44,14 @@ const (
 var longPackages = []string{"tests/fleetsim/..."}
 
 // waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
-var waitingPackages = []string{"strict", "cluster"}
+var waitingPackages = []string{"limiter/strict", "internal/cluster"}
 
 // racedPackages are those in which requests or gateways share state. Compiling and running under the race detector is slow,
 // so only the race-all suite has the others.
 var racedPackages = strings.Fields(`
-	balancer cluster fleet limiter shaping internal/net/h2 internal/net/socket internal/fleet/keyowner
-	gateway gateway/cache gateway/conn gateway/policy gateway/pool gateway/quota gateway/relay gateway/tunnel
-	gateway/upstream gateway/internal/preempt`)
+	balancer internal/cluster internal/fleet limiter shaping internal/net/h2 internal/net/socket limiter/keyowner
+	gateway gateway/cache internal/net/conn gateway/policy gateway/pool gateway/policy/quota gateway/relay gateway/relay/tunnel
+	gateway/pool/upstream gateway/pool/preempt`)
 
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now(), procs: os.Getenv("GOMAXPROCS")}
@@ -169,8 +169,8 @@ func findSuites() (map[string][]job, error) {
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
 	portable := blackbox("-run=" + smokeTests)
 	portable.env = []string{"WEIR_TAGS=portable"}
-	counts := job{packages: []string{"./internal/fleet/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
-	owners := job{packages: []string{"./internal/fleet/keyowner"}, flags: []string{"-count=1", "-run=^TestAgainstOneLimiter$"}, env: []string{"SEEDS=500"}}
+	counts := job{packages: []string{"./limiter/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
+	owners := job{packages: []string{"./limiter/keyowner"}, flags: []string{"-count=1", "-run=^TestAgainstOneLimiter$"}, env: []string{"SEEDS=500"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	kubernetes := func(flags ...string) job {
 		return job{packages: []string{"./tests/kubernetes"}, flags: append(flags, "-count=1"), env: []string{"TEST_KUBERNETES=1"}, binary: true}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
-	"weir/internal/fleet/keyowner"
 	"weir/limiter"
+	"weir/limiter/escrow"
+	"weir/limiter/keyowner"
 )
 
 const (

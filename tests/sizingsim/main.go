@@ -1,7 +1,7 @@
 //go:build unix
 
 // Command sizingsim measures what a shared limit costs each gateway of a fleet, for `bench sizing`. It runs the real nodes of
-// internal/fleet/keyowner and internal/fleet/escrow on a virtual clock, without sockets or disks. CPU time and heap are the process's own.
+// limiter/keyowner and limiter/escrow on a virtual clock, without sockets or disks. CPU time and heap are the process's own.
 package main
 
 import (

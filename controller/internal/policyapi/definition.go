@@ -10,7 +10,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 // OwnerKeys are the keys of weir's policies that a Policy's limits can't have. They could reach another team's routes, counts or

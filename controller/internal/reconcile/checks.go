@@ -3,8 +3,8 @@ package reconcile
 import (
 	"crypto/sha256"
 
-	"weir/config"
 	"weir/controller/internal/translate"
+	"weir/internal/config"
 )
 
 // checkCache remembers the validations of the last pass. Most passes change no configuration, or only one Gateway's.

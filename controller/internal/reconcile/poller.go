@@ -15,7 +15,7 @@ import (
 
 	"weir/controller/internal/translate"
 	"weir/controller/internal/workload"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"weir/controller/internal/translate"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 func TestPollerAsksOnlyPodsThatLag(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"weir/controller/internal/parameters"
 	"weir/controller/internal/translate"
 	"weir/controller/internal/workload"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 var (

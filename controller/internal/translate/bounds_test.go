@@ -3,7 +3,7 @@ package translate
 import (
 	"testing"
 
-	"weir/config"
+	"weir/internal/config"
 )
 
 func TestTimeoutsExtendIdleTimes(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"weir/controller/internal/names"
 	"weir/controller/internal/policyapi"
 	"weir/controller/internal/workload"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

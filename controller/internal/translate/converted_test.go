@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
-	weirroute "weir/gateway/route"
+	"weir/internal/config"
+	weirroute "weir/internal/match/route"
 	"weir/internal/match/routing"
 )
 

@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"weir/controller/internal/names"
-	"weir/internal/settings/routekeys"
+	"weir/internal/config/routekeys"
 )
 
 // A request must pass the guards of every target, but a route in weir has one allow list and one auth section. Each further one

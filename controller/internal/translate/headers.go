@@ -10,7 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/controller/internal/weirconf"
-	"weir/internal/settings/routekeys"
+	"weir/internal/config/routekeys"
 )
 
 // readHeaderFilter reports whether the filter changes headers, and if so adds it to headers.

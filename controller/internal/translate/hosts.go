@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	weirroute "weir/gateway/route"
+	weirroute "weir/internal/match/route"
 )
 
 // Host patterns are exact names, wildcards such as *.example.com, or the empty string for every host.

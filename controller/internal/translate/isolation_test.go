@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/config"
-	"weir/internal/settings/bundle"
+	"weir/internal/config"
+	"weir/internal/config/bundle"
 )
 
 const sharedGateway = weirClass + `

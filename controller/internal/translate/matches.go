@@ -12,7 +12,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/controller/internal/weirconf"
-	weirroute "weir/gateway/route"
+	weirroute "weir/internal/match/route"
 )
 
 // match is one of a rule's matches, without hosts and listeners.

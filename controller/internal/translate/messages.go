@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"weir/config"
-	"weir/internal/settings/faultkind"
+	"weir/internal/config"
+	"weir/internal/config/faultkind"
 )
 
 // weir's errors are written for its configuration file. These functions keep a status from advising a key that its object lacks.

@@ -13,13 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/config"
 	"weir/controller/internal/names"
 	"weir/controller/internal/parameters"
 	"weir/controller/internal/weirconf"
 	"weir/controller/internal/workload"
-	"weir/internal/settings/bundle"
-	"weir/internal/settings/faultkind"
+	"weir/internal/config"
+	"weir/internal/config/bundle"
+	"weir/internal/config/faultkind"
 )
 
 // In weir, some settings are valid only beside certain routes or listeners. The dimension customer, for example, exists only

@@ -11,10 +11,10 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/config"
 	"weir/controller/internal/names"
 	"weir/controller/internal/policyapi"
 	"weir/controller/internal/weirconf"
+	"weir/internal/config"
 )
 
 // target is an object, or a section of one, that policies can attach to.

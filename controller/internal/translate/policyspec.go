@@ -13,10 +13,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"weir/config"
 	"weir/controller/internal/names"
 	"weir/controller/internal/policyapi"
 	"weir/controller/internal/weirconf"
+	"weir/internal/config"
 	"weir/internal/net/iprange"
 )
 

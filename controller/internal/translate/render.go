@@ -11,7 +11,7 @@ import (
 
 	"weir/controller/internal/names"
 	"weir/controller/internal/weirconf"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 // draft is a Gateway's configuration, with the object behind each of its items.

@@ -9,7 +9,7 @@ import (
 
 	"weir/controller/internal/names"
 	"weir/controller/internal/weirconf"
-	"weir/internal/settings/routekeys"
+	"weir/internal/config/routekeys"
 )
 
 // This file gives a route the settings of its Policies. For each key, the most specific target wins. weir's route_settings have no

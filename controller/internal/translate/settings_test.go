@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"weir/config"
-	"weir/internal/settings/bundle"
+	"weir/internal/config"
+	"weir/internal/config/bundle"
 )
 
 const twoListeners = weirClass + `

@@ -9,7 +9,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/controller/internal/weirconf"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 // Besides the size of a Secret, these limits bound the time and the memory that a reload takes.

@@ -19,9 +19,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"weir/config"
 	"weir/controller/internal/workload"
-	"weir/internal/settings/bundle"
+	"weir/internal/config"
+	"weir/internal/config/bundle"
 )
 
 // Input is all that a translation depends on.

@@ -11,9 +11,9 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/config"
 	"weir/controller/internal/weirconf"
-	"weir/internal/settings/bundle"
+	"weir/internal/config"
+	"weir/internal/config/bundle"
 )
 
 // generate gives the Gateway a configuration that weir accepts, or else a refusal. Each round takes out at least one object.

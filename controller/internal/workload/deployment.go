@@ -11,10 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"weir/config"
 	"weir/controller/internal/names"
 	"weir/controller/internal/parameters"
 	"weir/controller/internal/weirconf"
+	"weir/internal/config"
 )
 
 // SecretsDir has a directory for each Secret that the Gateway's owner mounts.

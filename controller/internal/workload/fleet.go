@@ -15,7 +15,7 @@ import (
 
 	"weir/controller/internal/names"
 	"weir/controller/internal/parameters"
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 // These labels and annotations mark the objects that the controller manages.

@@ -5,7 +5,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"weir/internal/settings/bundle"
+	"weir/internal/config/bundle"
 )
 
 // These are the keys of the Secret that [Fleet.Keys] describes. The chart's Secret has the same.

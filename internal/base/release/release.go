@@ -2,5 +2,5 @@
 package release
 
 // Version is the current version. It ends in -dev between releases.
-// packaging/version.sh reads this line, and `make reference` copies it to the charts.
+// deploy/packaging/version.sh reads this line, and `make reference` copies it to the charts.
 const Version = "0.10.0-dev"

@@ -66,10 +66,10 @@ func TestDebianVersionsSortInOrder(t *testing.T) {
 	}
 }
 
-// runScript runs packaging/version.sh as of a Unix time.
+// runScript runs deploy/packaging/version.sh as of a Unix time.
 func runScript(t *testing.T, epoch string, args ...string) string {
 	t.Helper()
-	const script = root + "packaging/version.sh"
+	const script = root + "deploy/packaging/version.sh"
 	read(t, script) // This makes go test notice changes.
 	cmd := exec.Command(script, args...)
 	cmd.Env = append(cmd.Environ(), "SOURCE_DATE_EPOCH="+epoch)

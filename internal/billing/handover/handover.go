@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/cluster"
-	"weir/internal/fleet/rpc"
-	"weir/usage/books"
-	"weir/usage/filebooks"
+	"weir/internal/cluster"
+	"weir/internal/cluster/rpc"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
 )
 
 const (

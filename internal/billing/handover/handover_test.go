@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"weir/internal/base/need"
-	"weir/internal/fleet/rpc"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/filebooks"
+	"weir/internal/cluster/rpc"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
 )
 
 var december = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)

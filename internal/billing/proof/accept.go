@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // UnknownGapError says that the last audit found no gap with that ID.

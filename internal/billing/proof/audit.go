@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
-	"weir/internal/fleet/rpc"
-	"weir/usage/books"
-	"weir/usage/report"
+	"weir/internal/cluster/rpc"
+	"weir/internal/usage/books"
+	"weir/internal/usage/report"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"weir/usage/books"
-	"weir/usage/journal"
-	"weir/usage/report"
+	"weir/internal/usage/books"
+	"weir/internal/usage/journal"
+	"weir/internal/usage/report"
 )
 
 // holding is the records that one store has.

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/usage/books"
-	"weir/usage/filebooks"
-	"weir/usage/report"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
+	"weir/internal/usage/report"
 )
 
 func TestPartThatArrivesAfterTheAuditCountsOnce(t *testing.T) {

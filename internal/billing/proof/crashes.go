@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 const (

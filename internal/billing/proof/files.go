@@ -13,7 +13,7 @@ import (
 
 	"weir/internal/files/filelock"
 	"weir/internal/files/statefile"
-	"weir/usage/journal"
+	"weir/internal/usage/journal"
 )
 
 // The files of a data directory:

@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"weir/cluster"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/filebooks"
-	"weir/usage/journal"
-	"weir/usage/recorder"
-	"weir/usage/report"
+	"weir/internal/cluster"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/filebooks"
+	"weir/internal/usage/journal"
+	"weir/internal/usage/recorder"
+	"weir/internal/usage/report"
 )
 
 // fleet is gateways with real journals and files, whose calls stay in memory.

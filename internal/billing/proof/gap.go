@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/internal/base/printable"
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // The kinds of gaps.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/usage"
+	"weir/internal/usage"
 )
 
 // clockSkew is how far the clocks of two gateways may differ.

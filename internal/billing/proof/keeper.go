@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/cluster"
 	"weir/internal/base/backoff"
-	"weir/usage"
-	"weir/usage/books"
-	"weir/usage/recorder"
-	"weir/usage/report"
+	"weir/internal/cluster"
+	"weir/internal/usage"
+	"weir/internal/usage/books"
+	"weir/internal/usage/recorder"
+	"weir/internal/usage/report"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 // keepEntries is how long the ledger remembers a run after it was last seen.

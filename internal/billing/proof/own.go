@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/usage"
+	"weir/internal/usage"
 )
 
 const (

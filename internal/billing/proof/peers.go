@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/fleet/rpc"
-	"weir/usage/books"
+	"weir/internal/cluster/rpc"
+	"weir/internal/usage/books"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/cluster"
+	"weir/internal/cluster"
 )
 
 const month = 31 * 24 * time.Hour

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/usage/books"
-	"weir/usage/journal"
+	"weir/internal/usage/books"
+	"weir/internal/usage/journal"
 )
 
 const (

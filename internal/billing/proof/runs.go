@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/usage/books"
+	"weir/internal/usage/books"
 )
 
 // lastWordWithin is how long a run may have outlived the last heartbeat that reached the ledger.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"weir/usage/pgbooks"
+	"weir/internal/usage/pgbooks"
 )
 
 // compareEvery is how often all entries are compared with the database's. A restore may have set some back.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
-	"weir/usage/pgbooks"
+	"weir/internal/usage/pgbooks"
 )
 
 // database is the table of runs in memory.

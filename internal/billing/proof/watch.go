@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
-	"weir/usage/report"
+	"weir/internal/usage/report"
 )
 
 const (

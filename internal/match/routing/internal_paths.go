@@ -3,7 +3,7 @@ package routing
 import (
 	"slices"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // This file keeps the paths of a route that is tied to listeners from being served at other listeners by a broader route.

@@ -1,6 +1,6 @@
 package routing
 
-import "weir/gateway/route"
+import "weir/internal/match/route"
 
 // This file keeps a rewrite from leading past another route's guards. It serves routes with judge: new_path.
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // This file keeps a path that is passed on untouched from leading past another route's guards. It serves routes with raw_path.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // This file works out what servers may make of a path that is passed on untouched.

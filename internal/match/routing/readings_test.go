@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 func TestLiteralPath(t *testing.T) {

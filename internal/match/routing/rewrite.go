@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // PathRewrite changes the path that endpoints get. Its steps apply in the order of its fields. The zero value changes nothing.

@@ -8,7 +8,7 @@ package routing
 import (
 	"slices"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // Route has the facts about a route that the rules need.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"weir/gateway/route"
+	"weir/internal/match/route"
 )
 
 // head is a request that also implements Requests for its own type.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 	"weir/internal/net/http1"
 )
 

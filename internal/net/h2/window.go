@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
 )
 
 // This file is the flow control of what a peer sends. The connection's window returns as soon as data arrives, so

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"weir/internal/base/budget"
 	"weir/internal/base/mono"
-	"weir/internal/capacity/budget"
 )
 
 // countedStream is a stream without a connection, with a budget that denies needs below least.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 )
 
 // quic-go doubles a stream's window whenever the body is read faster than one window in four round trips, and has no

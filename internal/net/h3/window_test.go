@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/capacity/budget"
+	"weir/internal/base/budget"
 )
 
 func TestWindowIsCountedOrPaced(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The tests of control/pglog use this package with real servers.
+// The tests of internal/control/pglog use this package with real servers.
 
 func TestParseSplitsHosts(t *testing.T) {
 	for _, dsn := range []string{

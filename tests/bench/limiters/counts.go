@@ -6,8 +6,8 @@ import (
 	"math"
 
 	"weir/internal/base/mono"
-	"weir/internal/fleet/escrow"
 	"weir/limiter"
+	"weir/limiter/escrow"
 )
 
 // countsAt is the time of every decision of a count. The clock stands still, so a gateway never misses its peers' reports.

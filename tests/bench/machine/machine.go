@@ -89,7 +89,7 @@ func Build(path string, deps ...string) string {
 
 // Release names the version of the tree in dir, with its commit.
 func Release(dir string) string {
-	return fmt.Sprintf("weir %s (%s)", Version(filepath.Join(dir, "packaging/version.sh")), Commit(dir))
+	return fmt.Sprintf("weir %s (%s)", Version(filepath.Join(dir, "deploy/packaging/version.sh")), Commit(dir))
 }
 
 // Commit names the revision of the tree in dir, with "+" if files differ from it.

@@ -1,0 +1,176 @@
+package probe
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"weir/gateway/pool/upstream"
+	"weir/internal/config"
+	"weir/internal/net/grpc"
+)
+
+func parse(t testing.TB, yaml string) *config.Config {
+	t.Helper()
+	const web = "listeners: [{name: web, address: '127.0.0.1:0'}]\n"
+	c, err := config.Parse("test.yaml", []byte(web+yaml), func(string) (string, bool) { return "", false })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// endpoint serves h over HTTP/1 and cleartext HTTP/2.
+func endpoint(t *testing.T, h http.HandlerFunc) (address string) {
+	s := httptest.NewUnstartedServer(h)
+	s.Config.Protocols = new(http.Protocols)
+	s.Config.Protocols.SetHTTP1(true)
+	s.Config.Protocols.SetUnencryptedHTTP2(true)
+	s.Start()
+	t.Cleanup(s.Close)
+	return s.Listener.Addr().String()
+}
+
+func run(t *testing.T, protocol, address, active string) error {
+	t.Helper()
+	pool := &parse(t, fmt.Sprintf("pools: [{name: api, protocol: %s, endpoints: [{address: '%s'}], health: {active: {%s}}}]", protocol, address, active)).Pools[0]
+	dial, err := upstream.NewDial(pool, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := New(pool, dial)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c.Run(t.Context(), "name.test:1", address)
+}
+
+// TestProbeConnection checks that a probe speaks the pool's protocol, and asks for the endpoint's name by default.
+func TestProbeConnection(t *testing.T) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS.ServerName == "name.test" && r.Host == "name.test:1" && r.ContentLength == 0 {
+			w.WriteHeader(500 + r.ProtoMajor)
+		}
+	}))
+	s.EnableHTTP2 = true
+	s.StartTLS()
+	defer s.Close()
+	for protocol, want := range map[string]string{"http1": "status 501", "h2": "status 502", "auto": "status 502"} {
+		if err := run(t, protocol+", tls: {enabled: true, insecure_skip_verify: true}", s.Listener.Addr().String(), "path: /up"); fmt.Sprint(err) != want {
+			t.Errorf("%s: %v, want %s", protocol, err, want)
+		}
+	}
+}
+
+func TestProbeHostAndHeaders(t *testing.T) {
+	app := func(w http.ResponseWriter, r *http.Request) {
+		got := fmt.Sprint(r.Host, r.Header["X-Probe"], r.Header["User-Agent"])
+		if got != "app.test:81[a ${b}] [mine]" || r.TLS != nil && r.TLS.ServerName != "sni.test" {
+			w.WriteHeader(http.StatusMisdirectedRequest)
+			return
+		}
+		w.Header().Set("Content-Type", "application/grpc")
+		io.WriteString(w, "\x00\x00\x00\x00\x02\x08\x01") //nolint:errcheck // the probe tells
+		w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+	}
+	secure := httptest.NewUnstartedServer(http.HandlerFunc(app))
+	secure.EnableHTTP2 = true
+	secure.StartTLS()
+	t.Cleanup(secure.Close)
+	f := func(protocol, address, probe string) {
+		t.Helper()
+		const fields = ", host: 'app.test:81', headers: [{name: x-probe, value: a}, {name: X-Probe, value: '$${b}'}, {name: user-agent, value: mine}]"
+		if err := run(t, protocol, address, probe+fields); err != nil {
+			t.Errorf("%s, %s: %v", protocol, probe, err)
+		}
+	}
+	const tls = ", tls: {enabled: true, insecure_skip_verify: true, server_name: sni.test}"
+	f("http1", endpoint(t, app), "path: /up")
+	f("http1"+tls, secure.Listener.Addr().String(), "path: /up")
+	for _, probe := range []string{"path: /up", "grpc: {}"} {
+		f("h2c", endpoint(t, app), probe)
+		f("h2"+tls, secure.Listener.Addr().String(), probe)
+	}
+}
+
+func TestHealthMessages(t *testing.T) {
+	if got := string(healthRequest("")); got != "\x00\x00\x00\x00\x00" {
+		t.Errorf("the server: %q", got)
+	}
+	if got := string(healthRequest("shop.Cart")); got != "\x00\x00\x00\x00\x0b\x0a\x09shop.Cart" {
+		t.Errorf("a service: %q", got)
+	}
+	f := func(b string, want uint64, ok bool) {
+		t.Helper()
+		if got, is := parseHealthResponse([]byte(b)); got != want || is != ok {
+			t.Errorf("%q: %d %v, want %d %v", b, got, is, want, ok)
+		}
+	}
+	f("\x00\x00\x00\x00\x00", 0, true)
+	f("\x00\x00\x00\x00\x02\x08\x01", 1, true)
+	f("\x00\x00\x00\x00\x04\x08\x01\x08\x02", 2, true) // the last one counts
+	f("\x00\x00\x00\x00\x03\x08\x80\x01", 128, true)
+	f("\x01\x00\x00\x00\x02\x08\x01", 0, false) // compressed
+	f("\x00\x00\x00\x00\x02\x08", 0, false)
+	f("\x00\x00\x00\x00\x01\x08", 0, false)
+	f("\x00\x00\x00\x00\x02\x10\x01", 0, false)
+	f("\x00\x00\x00\x00\x02\x08\x01\x00", 0, false) // more behind it
+	f("\x00\xff\xff\xff\xff", 0, false)
+	f("", 0, false)
+}
+
+func FuzzHealthResponse(f *testing.F) {
+	f.Add([]byte("\x00\x00\x00\x00\x02\x08\x01"))
+	f.Add([]byte("\x00\x00\x00\x00\x0b\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if n, ok := parseHealthResponse(b); n != 0 && (!ok || len(b) < 7) {
+			t.Errorf("%q: %d %v", b, n, ok)
+		}
+	})
+}
+
+func TestHealthGRPC(t *testing.T) {
+	f := func(name, want string, h func(w http.ResponseWriter)) {
+		t.Helper()
+		address := endpoint(t, func(w http.ResponseWriter, r *http.Request) {
+			b, _ := io.ReadAll(r.Body)
+			if r.URL.Path != "/grpc.health.v1.Health/Check" || r.Method != "POST" || !grpc.IsType(r.Header.Get("Content-Type")) || r.Header.Get("Te") != "trailers" || !strings.HasSuffix(string(b), "\x0a\x09shop.Cart") {
+				t.Errorf("%s: asked %s %s %v %q", name, r.Method, r.URL.Path, r.Header, b)
+			}
+			w.Header().Set("Content-Type", "application/grpc")
+			h(w)
+		})
+		got := ""
+		if err := run(t, "h2c", address, "grpc: {service: shop.Cart}"); err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+	says := func(body, status string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) {
+			io.WriteString(w, body) //nolint:errcheck // the probe tells
+			w.Header().Set(http.TrailerPrefix+"Grpc-Status", status)
+			w.Header().Set(http.TrailerPrefix+"Grpc-Message", "not%20today")
+		}
+	}
+	alone := func(status string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) { w.Header().Set("Grpc-Status", status) }
+	}
+	f("well", "", says("\x00\x00\x00\x00\x02\x08\x01", "0"))
+	f("ill", "NOT_SERVING", says("\x00\x00\x00\x00\x02\x08\x02", "0"))
+	f("of no service", "SERVICE_UNKNOWN", says("\x00\x00\x00\x00\x02\x08\x03", "0"))
+	f("a new word", "serving status 77", says("\x00\x00\x00\x00\x02\x08\x4d", "0"))
+	f("unknown", "UNKNOWN", says("\x00\x00\x00\x00\x00", "0"))
+	f("malformed", "the health service's response is malformed", says("ok", "0"))
+	f("well, but failed", `grpc status 13: "not today"`, says("\x00\x00\x00\x00\x02\x08\x01", "13"))
+	f("no status", `grpc status 2: ""`, func(w http.ResponseWriter) { io.WriteString(w, "\x00\x00\x00\x00\x02\x08\x01") }) //nolint:errcheck // the probe tells
+	f("no such method", "the endpoint does not implement grpc.health.v1.Health: register that service, or use a path for the health check", alone("12"))
+	f("no such service", `the endpoint's health service does not recognize the service "shop.Cart"`, alone("5"))
+	f("no gRPC", "status 404: not a gRPC response", func(w http.ResponseWriter) { w.WriteHeader(404) })
+}

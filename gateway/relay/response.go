@@ -1,20 +1,17 @@
 package relay
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"io"
 	"net/http"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"weir/gateway/client"
 	"weir/gateway/pool/load"
 	"weir/gateway/relay/tunnel"
-	"weir/gateway/request"
 	"weir/gateway/request/cost"
 	"weir/gateway/request/modelapi"
 	"weir/gateway/transform/recode"
@@ -294,48 +291,6 @@ func (r *Relay) startFeed() *tunnel.Feed {
 	return r.Tunnels.StartAnswer(from, stats, r.Visit.HeadAt, lifetime)
 }
 
-// DeliverStored sends the cache's response. It refuses one whose JSON can't be changed as the route says.
-func (r *Relay) DeliverStored() (v verdict.Verdict) {
-	r.Request.EnterNow(request.StageResponse)
-	a, h := &r.Cache.Answer, &r.head
-	body := a.Body
-	if len(body) > http1.LargeBuffer {
-		a.Lend()
-		defer a.Return()
-	}
-	h.BeginResponse(a.Status, http.StatusText(a.Status))
-	h.EndLines(append(h.Buf, a.Head...))
-	h.Length = a.Length
-	if len(a.Head) == 0 {
-		AddDate(h)
-	}
-	if re := r.route.Recode; re != nil {
-		concerned := false
-		r.recoder().BeginResponse()
-		if re.ChangesResponse() && len(body) > 0 {
-			concerned, v = re.Response.Concerns(h, a.Length)
-		}
-		if concerned {
-			v = r.coder.ChangeResponse(body, r.Request)
-		}
-		if v.Refuses() {
-			r.Failure = "cache: " + v.Detail
-			return v
-		}
-		body = r.coder.Prepare(h, h, body, true, true, r.Request)
-	}
-	h.EndLines(a.AppendFields(h.Buf))
-	r.Route.AddVia(h, false, 1)
-	r.addFields(h, a.Status >= http.StatusBadRequest)
-	r.Status = a.Status
-	r.Bill.Begin(a.Status, r.Cache)
-	r.Bill.Keep(a.Body)
-	r.sendWhole(body, &noTrailers, mono.Now())
-	return v
-}
-
-var noTrailers http1.Head
-
 // AddFields adds the fields of the limits and of the route to a response.
 func (r *Relay) AddFields(h *http1.Head) {
 	isFallbacksError := r.Reason != verdict.Pass && h.Status >= http.StatusBadRequest
@@ -564,74 +519,4 @@ func (r *Relay) SlowReader(now mono.Time) {
 		r.Visit.BecomeTunnel(now)
 		r.holdForSlowReader(now)
 	}
-}
-
-func (r *Relay) place() tunnel.Place {
-	return tunnel.Place{Listener: r.Client.Listener.Name, Route: r.route.Conf.Name}
-}
-
-// tunnel sends the 101, and then relays bytes both ways until the tunnel ends.
-func (r *Relay) tunnel() {
-	c, v, stream := r.Client, r.Visit, &r.route.Conf.Stream
-	v.BecomeTunnel(v.HeadAt)
-	head := r.copyHead(&r.Route.Reports, false)
-	r.AddServiceFields(head)
-	v.AddCookie(head)
-	near, early, err := c.Switch(head)
-	if !r.sent(err) {
-		return
-	}
-	protocol, _ := c.Head.Get(http1.Upgrade)
-	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
-		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
-		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime, OnBytes: r.Bill.Progress}
-	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
-		o.Lifetime = total
-	}
-	if o.WebSocket && r.Bill.BeginWebSocket() {
-		var billedIn, billedOut int64
-		o.OnMessages = func(in, out int64, now mono.Time) {
-			r.Bill.Messages(in-billedIn, out-billedOut, now)
-			billedIn, billedOut = in, out
-		}
-	}
-
-	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
-	r.head, r.kept = http1.Head{}, nil
-	detaches := !r.Bill.WantsResponse()
-	if detaches {
-		r.Request.Detach()
-	}
-	r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, nil) // with the views that last
-	o.Permit = &r.permit
-	if detaches {
-		c.ReleaseBuffer()
-		r.conn.Shrink()
-	}
-	r.Bill.Progress(0, 0)
-	r.Result = r.Tunnels.Run(o)
-	if o.OnMessages != nil {
-		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())
-	}
-	r.Bill.Correct(r.BytesOut, true)
-	r.release(false)
-}
-
-type dateText struct {
-	second int64
-	text   [29]byte
-}
-
-var date atomic.Pointer[dateText]
-
-// AddDate adds a Date field. The time is formatted once a second.
-func AddDate(h *http1.Head) {
-	t := time.Now()
-	d := date.Load()
-	if d == nil || d.second != t.Unix() {
-		d = &dateText{second: t.Unix()}
-		t.UTC().AppendFormat(d.text[:0], http.TimeFormat)
-		date.Store(d)
-	}
-	h.Add("Date", http1.View(d.text[:]))
 }

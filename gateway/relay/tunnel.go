@@ -1,0 +1,61 @@
+package relay
+
+import (
+	"bytes"
+	"cmp"
+
+	"weir/gateway/relay/tunnel"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
+)
+
+func (r *Relay) place() tunnel.Place {
+	return tunnel.Place{Listener: r.Client.Listener.Name, Route: r.route.Conf.Name}
+}
+
+// tunnel sends the 101, and then relays bytes both ways until the tunnel ends.
+func (r *Relay) tunnel() {
+	c, v, stream := r.Client, r.Visit, &r.route.Conf.Stream
+	v.BecomeTunnel(v.HeadAt)
+	head := r.copyHead(&r.Route.Reports, false)
+	r.AddServiceFields(head)
+	v.AddCookie(head)
+	near, early, err := c.Switch(head)
+	if !r.sent(err) {
+		return
+	}
+	protocol, _ := c.Head.Get(http1.Upgrade)
+	o := tunnel.Options{Place: r.place(), Client: near, Endpoint: &r.conn.Conn, FromClient: early, FromEndpoint: bytes.Clone(r.conn.Buffered()),
+		Upload: &r.Upload, Download: &r.Download, Stats: &r.route.Metrics.Tunnels, WebSocket: http1.EqualFold(protocol, "websocket"), KillClient: c.Kill,
+		Began: v.Begun, Idle: *cmp.Or(stream.IdleTimeout, &c.Listener.Limits.IdleTimeout), Lifetime: stream.MaxLifetime, OnBytes: r.Bill.Progress}
+	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
+		o.Lifetime = total
+	}
+	if o.WebSocket && r.Bill.BeginWebSocket() {
+		var billedIn, billedOut int64
+		o.OnMessages = func(in, out int64, now mono.Time) {
+			r.Bill.Messages(in-billedIn, out-billedOut, now)
+			billedIn, billedOut = in, out
+		}
+	}
+
+	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
+	r.head, r.kept = http1.Head{}, nil
+	detaches := !r.Bill.WantsResponse()
+	if detaches {
+		r.Request.Detach()
+	}
+	r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, nil) // with the views that last
+	o.Permit = &r.permit
+	if detaches {
+		c.ReleaseBuffer()
+		r.conn.Shrink()
+	}
+	r.Bill.Progress(0, 0)
+	r.Result = r.Tunnels.Run(o)
+	if o.OnMessages != nil {
+		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())
+	}
+	r.Bill.Correct(r.BytesOut, true)
+	r.release(false)
+}

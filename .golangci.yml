@@ -42,10 +42,10 @@ linters:
         - {pattern: '^time\.Sleep$', msg: "wait for an event or a timer, not for a while"}
   exclusions:
     rules:
-      - {path: '_test\.go', linters: [errcheck]}
+      - {path: '(_test\.go|^tests/(harness|fixtures)/)', linters: [errcheck]}
       - {path: '(^tests/|_test\.go)', linters: [forbidigo]} # inside a synctest bubble sleeping is free
       # These helpers return a response whose body they have read and closed.
-      - {path: '_test\.go', linters: [bodyclose], source: '\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first|send)\('}
+      - {path: '(_test\.go|^tests/harness/)', linters: [bodyclose], source: '(?i)\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first|send)\('}
 
 formatters:
   enable: [gofmt]

@@ -12,7 +12,7 @@ COPY . .
 # Modules and compiled packages are kept between builds (needs BuildKit or Buildah). /weir is a link, for commands that name it.
 # /tmp keeps the count of usage while the data volume can't be written.
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 go build -trimpath -pgo=deploy/packaging/cpu.pgo -ldflags "-s -w ${VERSION:+-X main.version=$VERSION} -X weir/cli.buildCommit=${COMMIT}" -o /out/usr/local/bin/weir . \
+    CGO_ENABLED=0 go build -trimpath -pgo=deploy/packaging/cpu.pgo -ldflags "-s -w ${VERSION:+-X main.version=$VERSION} -X weir/internal/cli.buildCommit=${COMMIT}" -o /out/usr/local/bin/weir . \
  && CGO_ENABLED=0 go -C controller build -trimpath -ldflags "-s -w ${VERSION:+-X main.version=$VERSION}" -o /out/usr/local/bin/weir-controller . \
  && ln -s usr/local/bin/weir /out/weir \
  && mkdir -p /out/etc/weir /out/etc/ssl/certs /data \

@@ -17,7 +17,7 @@ RELEASES = 98dd4d7 2f15606 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b3323
 
 # The CPU profile for optimized builds. As default.pgo, it would make `go run .` and the tests each compile every package.
 PROFILE = deploy/packaging/cpu.pgo
-STAMP   = -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)"
+STAMP   = -ldflags "-X main.version=$(VERSION) -X weir/internal/cli.buildCommit=$(COMMIT)"
 DEPS    = ./scripts/deps.sh
 CONSOLE = internal/admin/console
 # $(call suites,NAMES) installs what those suites need, and runs them.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// buildCommit is set with -X weir/cli.buildCommit for builds in which Go can't read the repository, such as the container image.
+// buildCommit is set with -X weir/internal/cli.buildCommit for builds in which Go can't read the repository, such as the container image.
 var buildCommit string
 
 func versionCommand() *cobra.Command {

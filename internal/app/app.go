@@ -217,11 +217,17 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Forecasts:  analysis.Forecasts(),
 		TopUps:     wallets,
 		Conditions: alerts.Holding,
+		Outages:    rules.Outages,
 		Drift:      drift,
-		Warnings: []func() []string{
-			store.Warnings, func() []string { return allSinks.Warnings(alerting.IsReceiver) },
-			requests.RedisWarnings, callers.Warnings, a.service.Warnings,
-			counters.Warnings, wallets.Warnings, certificates.Warnings,
+		Warnings: []dashboard.WarningSource{
+			{Name: "control", List: store.Warnings},
+			{Name: "sinks", List: func() []string { return allSinks.Warnings(alerting.IsReceiver) }},
+			{Name: "redis", List: requests.RedisWarnings},
+			{Name: "customers", List: callers.Warnings},
+			{Name: "systemd", List: a.service.Warnings},
+			{Name: "counts", List: counters.Warnings},
+			{Name: "credit", List: wallets.Warnings},
+			{Name: "certificates", List: certificates.Warnings},
 		},
 	})
 	callers.SetLimits(live.Board().CustomerLimits)

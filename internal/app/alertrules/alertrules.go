@@ -98,6 +98,18 @@ func (r *Rules) Conditions() []alerts.Condition {
 	return append(r.found, r.from.Drift()...)
 }
 
+// Outages returns the conditions of Redis, the stores and the sinks, so that the status has them before the next poll.
+// It leaves the rules' state alone, and is safe for concurrent use.
+func (r *Rules) Outages() []alerts.Condition {
+	conf := r.from.Conf()
+	fresh := New(r.from)
+	fresh.redis(conf)
+	fresh.controlStore(conf, r.from.Fleet.Lost())
+	fresh.stores(conf.Alerts.After)
+	fresh.gaps(conf.Alerts.After, r.from.Fleet.Lost(), r.from.Fleet.Running(), time.Now())
+	return fresh.found
+}
+
 // add records a condition that alerts once it has held for after. The result is valid until the next call.
 func (r *Rules) add(kind *finding.Kind, after time.Duration, labels alerts.Labels, format string, args ...any) *alerts.Condition {
 	r.found = append(r.found, alerts.Condition{

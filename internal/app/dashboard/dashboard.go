@@ -36,8 +36,9 @@ type Sources struct {
 	TopUps     *credit.Wallets
 	Drift      *Drift // The dashboard keeps it up to date.
 	Store      func() api.ControlGateway
-	Conditions func() []alerts.Held // that hold at this gateway
-	Warnings   []func() []string    // none may use the disk or the network
+	Conditions func() []alerts.Held      // that hold at this gateway
+	Outages    func() []alerts.Condition // current outages, which Conditions may not have yet
+	Warnings   []WarningSource
 }
 
 // Dashboard is the component.
@@ -78,15 +79,12 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
-	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
-	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.routeNotices())
+	conditions := alerts.WithRecent(d.from.Conditions(), d.from.Outages(), time.Now())
+	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(conditions)}
+	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.routeNotices(), d.warnings())
 	h.AutoDigests = active.AutoDigests()
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
-	for _, warnings := range d.from.Warnings {
-		h.Warnings = append(h.Warnings, warnings()...)
-	}
-	h.Warnings = append(h.Warnings, d.accessWarnings()...)
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
 		h.ReloadError = last.ReloadError

@@ -4,17 +4,36 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"weir/internal/monitor/alerts"
+	"weir/internal/monitor/overview"
 )
 
+// WarningSource is a component whose warnings the status shows. They raise no alert.
+type WarningSource struct {
+	Name string          // part of each warning's identity, so it must stay the same across releases
+	List func() []string // current messages; it must not use the disk or the network
+}
+
+// warnings returns this gateway's warnings as conditions.
+func (d *Dashboard) warnings() (all []alerts.Held) {
+	for _, source := range d.from.Warnings {
+		for _, message := range source.List() {
+			all = append(all, overview.Warning(d.node, source.Name, "", message))
+		}
+	}
+	return append(all, d.accessWarnings()...)
+}
+
 // accessWarnings says where this gateway lets more requests pass than its configuration suggests.
-func (d *Dashboard) accessWarnings() (all []string) {
+func (d *Dashboard) accessWarnings() (all []alerts.Held) {
 	active := d.from.Config.Active()
 	for _, w := range slices.Concat(d.from.Config.PathWarnings(), active.AccessWarnings()) {
+		position := ""
 		if w.Line > 0 {
-			all = append(all, w.Error())
-		} else {
-			all = append(all, w.Message)
+			position = fmt.Sprintf("%s:%d:%d", w.File, w.Line, w.Col)
 		}
+		all = append(all, overview.Warning(d.node, "config", position, w.Message))
 	}
 	// The file's own customers need a plan, unless they are suspended. Stored ones may predate the plans.
 	withoutPlanInFile := 0
@@ -25,12 +44,12 @@ func (d *Dashboard) accessWarnings() (all []string) {
 	}
 	if d.from.Gateway.Customers.Plans()[""] > withoutPlanInFile {
 		if warning := active.Conf.WithoutPlanProblem(); warning != "" {
-			all = append(all, warning)
+			all = append(all, overview.Warning(d.node, "plans", "", warning))
 		}
 	}
 	for _, t := range d.from.Gateway.Snapshot().Policies.Tallies() {
 		if len(t.Omitted) > 0 {
-			all = append(all, refusedAddressNotice(t.Policy, t.Omitted))
+			all = append(all, overview.Warning(d.node, "quotas", "", refusedAddressNotice(t.Policy, t.Omitted)))
 		}
 	}
 	return all

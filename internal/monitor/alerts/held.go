@@ -1,12 +1,25 @@
 package alerts
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Held is a condition that holds at this gateway, whether or not it has lasted long enough for an alert.
 type Held struct {
 	Condition
 	Key   string // equal for the same condition at any gateway
 	Since time.Time
+
+	Position string // file:line:col that the summary is about, or ""; it may differ between gateways
+}
+
+// WithRecent returns held, followed by the conditions that it lacks because they began after the last poll.
+func WithRecent(held []Held, conditions []Condition, now time.Time) []Held {
+	recent := slices.DeleteFunc(hold(nil, conditions, nil, now), func(c Held) bool {
+		return slices.ContainsFunc(held, func(h Held) bool { return h.Key == c.Key })
+	})
+	return slices.Concat(held, recent)
 }
 
 // Holding returns the conditions of the last poll, or of a new one if the configuration has changed since. Don't change the result.
@@ -46,7 +59,7 @@ func hold(before []Held, conditions, alerting []Condition, now time.Time) (all [
 		if count[c.Kind]++; c.Faint && !isAlerting[c.cleaned().key()] || count[c.Kind] > maxPerKind {
 			continue
 		}
-		h := Held{c.cleaned(), c.key(), now}
+		h := Held{Condition: c.cleaned(), Key: c.key(), Since: now}
 		h.Transient = c.Transient && !isAlerting[h.key()]
 		if since, ok := began[h.Key]; ok {
 			h.Since = since

@@ -28,3 +28,21 @@ func TestHoldingFollowsAReloadAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestWithRecentAddsOnlyNewConditions(t *testing.T) {
+	polled := time.Unix(100, 0)
+	now := polled.Add(time.Second)
+	kafka := Condition{Kind: "sink_failing", Labels: Labels{"sink": "kafka"}}
+	influx := Condition{Kind: "sink_failing", Labels: Labels{"sink": "influx"}}
+
+	got := WithRecent(hold(nil, []Condition{kafka}, nil, polled), []Condition{influx, kafka}, now)
+	if len(got) != 2 {
+		t.Fatalf("got %+v, want one condition for each sink", got)
+	}
+	if got[0].Key != kafka.key() || !got[0].Since.Equal(polled) {
+		t.Errorf("got %+v first, want kafka since the poll", got[0])
+	}
+	if got[1].Key != influx.key() || !got[1].Since.Equal(now) {
+		t.Errorf("got %+v second, want influx since now", got[1])
+	}
+}

@@ -13,6 +13,7 @@ import (
 // sighting is a condition with the gateways that report it.
 type sighting struct {
 	alerts.Held
+	order   int // number of sightings before this one
 	nodes   []string
 	related map[string][]string
 }
@@ -24,7 +25,7 @@ func (f *facts) sightings() map[string]*sighting {
 		for _, c := range f.health[node].Conditions {
 			s := all[c.Key]
 			if s == nil {
-				s = &sighting{Held: c, related: map[string][]string{}}
+				s = &sighting{Held: c, order: len(all), related: map[string][]string{}}
 				all[c.Key] = s
 			}
 			s.Since = earlier(s.Since, c.Since)
@@ -49,7 +50,7 @@ func (f *facts) judgeConditions() {
 		c := all[key]
 		kind, labels := finding.Of(c.Kind, c.Labels), c.Labels
 		listed[c.Kind]++
-		if kind.IsFoundByStatus || listed[c.Kind] > maxPerKind {
+		if kind.IsFoundByStatus || kind == finding.Warning || listed[c.Kind] > maxPerKind {
 			continue
 		}
 		if kind == finding.Unknown {

@@ -64,7 +64,7 @@ type Health struct {
 	ReloadError  string
 	ControlStore string // It is the same on gateways that share a store.
 	Conditions   []alerts.Held
-	Warnings     []string // trouble that is no condition
+	Warnings     []string // texts of the warnings among Conditions, for 0.9.0
 
 	// AutoDigests identify the automatic defaults that each part of the configuration replaces.
 	AutoDigests map[string]string
@@ -114,7 +114,8 @@ type Board struct {
 func New(ctx context.Context, from Sources) *Board {
 	from.Responses = cmp.Or(from.Responses, new(responses.Table))
 	return &Board{life: ctx, from: from, own: recorder{steps: series{}},
-		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health", awaitAfter: step},
+		health: peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health", adopt: adoptPlainWarnings,
+			awaitAfter: step},
 		reports: peers[reports]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/responses", awaitAfter: step},
 		groups:  peers[groups]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/groups", awaitAfter: step},
 		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps,
@@ -123,7 +124,7 @@ func New(ctx context.Context, from Sources) *Board {
 
 // Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
 func (b *Board) Run(ctx context.Context) {
-	b.health.serve(b.from.Fleet, b.from.Health)
+	b.health.serve(b.from.Fleet, func() Health { return withPlainWarnings(b.from.Health()) })
 	b.traffic.serve(b.from.Fleet, b.shared)
 	b.reports.serve(b.from.Fleet, b.ownReports)
 	b.groups.serve(b.from.Fleet, b.ownGroups)

@@ -100,11 +100,11 @@ func TestHeadlines(t *testing.T) {
 		"0 All is well [a has used up its quota q]":    func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
 		"1 Gateway b has a warning [Gateway b has a warning acme has": func(f *facts) {
 			f.keys = usedUp("acme")
-			f.health["b"].Warnings = []string{"the invoices of 2026-12 are wrong"}
+			f.health["b"].Conditions = []alerts.Held{Warning("b", "sinks", "", "the invoices of 2026-12 are wrong")}
 		},
 		"1 Gateway a has a warning [Gateway a has a warning]": func(f *facts) {
-			f.health["a"].Warnings = []string{"/etc/weir/a.yaml:3:5: routes[1]: the route is open"}
-			f.health["b"].Warnings = []string{"a.yaml:4:5: routes[1]: the route is open"}
+			f.health["a"].Conditions = []alerts.Held{Warning("a", "config", "/etc/weir/a.yaml:3:5", "routes[1]: the route is open")}
+			f.health["b"].Conditions = []alerts.Held{Warning("b", "config", "a.yaml:4:5", "routes[1]: the route is open")}
 		},
 		"2 A newer gateway reports disk_full": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "disk_full", Severity: alerts.Critical}}}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +13,6 @@ import (
 	"weir/internal/admin/api"
 	"weir/internal/monitor/overview"
 	"weir/internal/remote/outbound"
-	"weir/internal/telemetry/finding"
 )
 
 const redisDown = "redis is down, so the affected strict limits follow their on_outage setting: "
@@ -27,13 +25,13 @@ type statusReport struct {
 	Pools    []pool.View    `json:"pools,omitzero"`
 	Redis    *api.RedisView `json:"redis,omitempty"`
 	Sinks    []api.SinkView `json:"sinks,omitempty"`
-	Warnings []string       `json:"warnings"`
+	Warnings []string       `json:"warnings"` // this gateway's, about its control store, sinks and Redis; only for --json
 
 	Level    *int               `json:"level,omitempty"` // nil if only readiness is known
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
 	grouped  []overview.Problem // Problems for people, or nil
-	unlisted []string           // outages that are too recent to be among Problems
+	node     string             // name of the gateway that was asked
 
 	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"` // the fleet's heaviest, by pool
 	Routes  []waits                      `json:"routes,omitempty"`  // those with recent requests
@@ -62,7 +60,6 @@ If admin.tokens is set, everything except readiness requires a token.`,
 			if err != nil {
 				report.Error = err.Error()
 			}
-			report.heedWarnings()
 			if asJSON {
 				err = errors.Join(err, writeJSON(cmd.OutOrStdout(), report))
 			} else if err == nil {
@@ -82,43 +79,6 @@ If admin.tokens is set, everything except readiness requires a token.`,
 
 // failLevels are the values of --fail-on.
 var failLevels = map[string]int{"notice": overview.Notable, "problem": overview.Serious}
-
-// extraWarnings returns the warnings that the gateway's problems may lack. A gateway takes a moment to turn a warning
-// into a problem.
-func (r *statusReport) extraWarnings() []string {
-	if len(r.Problems) == 0 {
-		return r.Warnings
-	}
-	return r.unlisted
-}
-
-// addOutage keeps the warning of an outage, unless a problem of that kind reports it already.
-func (r *statusReport) addOutage(kind *finding.Kind, warning string) {
-	if !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return p.Kind == kind.Name }) {
-		r.unlisted = append(r.unlisted, warning)
-	}
-}
-
-// addStore adds the gateway's own view of the control store.
-func (r *statusReport) addStore(store api.ControlView) {
-	r.Warnings = append(r.Warnings, store.Warnings...)
-	if store.Backend == "raft" && store.Health == api.HealthAway {
-		return // Only the problems can tell whether the other members are just restarting.
-	}
-	for _, g := range store.Gateways {
-		if g.Self && g.Error != "" {
-			r.addOutage(finding.ControlStore, g.Error)
-		}
-	}
-}
-
-// heedWarnings keeps the headline from saying that all is well under a warning.
-func (r *statusReport) heedWarnings() {
-	if extra := r.extraWarnings(); len(extra) > 0 && r.Level != nil && *r.Level == overview.Well {
-		r.Level = new(overview.Notable)
-		r.Headline = extra[0]
-	}
-}
 
 // check returns an error if the status has reached a level, or is unknown.
 func (r *statusReport) check(level int) error {
@@ -150,6 +110,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if err != nil {
 		return err
 	}
+	r.node = status.Node
 	r.Level = &status.Level
 	r.Headline = status.Headline
 	r.Problems = status.Problems
@@ -170,7 +131,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if err != nil {
 		return err
 	}
-	r.addStore(store)
+	r.Warnings = append(r.Warnings, store.Warnings...)
 
 	sinks, err := call(ctx, gw, api.GetSinks, api.None{})
 	if err != nil {
@@ -186,7 +147,6 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.Redis = &redis
 	if !redis.Up {
 		r.Warnings = append(r.Warnings, redisDown+redis.Error)
-		r.addOutage(finding.RedisDown, redisDown+redis.Error)
 	}
 	r.Warnings = append(r.Warnings, redis.EvictionWarnings()...)
 	return nil

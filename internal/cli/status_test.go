@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -9,13 +8,25 @@ import (
 	"weir/internal/monitor/overview"
 )
 
+func warningAt(node, text string) overview.Problem {
+	return overview.Problem{
+		Kind:    "warning",
+		Level:   overview.Notable,
+		Title:   [3]string{node, "has a warning", "Gateway "},
+		Text:    "Gateway " + node + " has a warning",
+		Why:     text + ".",
+		Warning: text,
+	}
+}
+
 func TestStatusSaysASinksProblemOnce(t *testing.T) {
 	const failing, dropped = "sink kafka is failing: no broker", "sink kafka has dropped 3 items since the gateway started"
 	report := statusReport{
+		node:     "a",
 		Warnings: []string{"the same in other words", dropped},
 		Problems: []overview.Problem{
 			{Kind: "sink_failing", Text: "Sink kafka is failing", Why: failing + ".", Restates: true},
-			{Kind: "warning", Text: "Gateway a has a warning", Why: dropped + ".", Warning: dropped},
+			warningAt("a", dropped),
 		},
 	}
 	var out strings.Builder
@@ -29,8 +40,8 @@ func TestStatusSaysASinksProblemOnce(t *testing.T) {
 }
 
 func TestStatusIsNotWellUnderAWarning(t *testing.T) {
-	for _, warnings := range [][]string{nil, {"the invoices of 2026-12 are wrong"}} {
-		report := statusReport{Headline: "All is well", Warnings: warnings}
+	for _, warnings := range [][]overview.Problem{nil, {warningAt("a", "the invoices of 2026-12 are wrong")}} {
+		report := statusReport{Headline: "All is well", Problems: warnings}
 		var out strings.Builder
 		if err := report.print(&out); err != nil {
 			t.Fatal(err)
@@ -42,9 +53,8 @@ func TestStatusIsNotWellUnderAWarning(t *testing.T) {
 }
 
 func TestStatusFailsOnALevel(t *testing.T) {
-	warned := statusReport{Level: new(overview.Well), Headline: "All is well", Warnings: []string{"redis may evict keys"}}
-	warned.heedWarnings()
-	if err := warned.check(overview.Notable); err == nil || err.Error() != "redis may evict keys" {
+	warned := statusReport{Level: new(overview.Notable), Headline: "Gateway a has a warning"}
+	if err := warned.check(overview.Notable); err == nil || err.Error() != "Gateway a has a warning" {
 		t.Errorf("a warning gives %v under the headline %q", err, warned.Headline)
 	}
 	if err := warned.check(overview.Serious); err != nil {
@@ -69,10 +79,15 @@ func TestStatusBeginsWithItsVerdict(t *testing.T) {
 	f(statusReport{Headline: "All is well", Problems: []overview.Problem{{Text: "acme has used up its quota", Routine: true}}},
 		"No action is needed. The gateway is ready.\nnotice: acme has used up its quota.")
 	f(statusReport{
-		unlisted: []string{"the disk is full", "the disk is full", "redis timed out"},
-		Problems: []overview.Problem{{Level: overview.Serious, Text: "Redis is failing"}},
+		node: "a",
+		Problems: []overview.Problem{
+			{Level: overview.Serious, Text: "Redis is failing"},
+			warningAt("a", "the disk is full"),
+			warningAt("a", "the disk is full"),
+			warningAt("b", "redis timed out"),
+		},
 	}, "Needs attention: 1 problem, 2 warnings. The gateway is ready.\nproblem: Redis is failing.\n"+
-		"warning: the disk is full\nwarning: redis timed out")
+		"warning: the disk is full\nwarning: Gateway b has a warning. redis timed out.")
 }
 
 func TestHealthyStatusOmitsInternalSinks(t *testing.T) {
@@ -100,28 +115,6 @@ func TestStatusShowsWhatIsPendingBesideAFailingJournal(t *testing.T) {
 	var out strings.Builder
 	if err := report.print(&out); err != nil || !strings.Contains(out.String(), "3 pending") {
 		t.Errorf("got %q and %v, want 3 pending", out.String(), err)
-	}
-}
-
-func TestStatusShowsANewOutageOfTheStoreBesideOtherProblems(t *testing.T) {
-	const outage = "the control store is unavailable: connection refused"
-	for _, c := range []struct {
-		backend, listed string
-		want            []string
-	}{
-		{"etcd", "pool_down", []string{outage}},
-		{"etcd", "control_store", nil},
-		{"raft", "pool_down", nil},
-	} {
-		report := statusReport{Problems: []overview.Problem{{Kind: c.listed}}}
-		report.addStore(api.ControlView{
-			Backend:  c.backend,
-			Health:   api.HealthAway,
-			Gateways: []api.ControlGateway{{Self: true, Error: outage}},
-		})
-		if got := report.extraWarnings(); !slices.Equal(got, c.want) {
-			t.Errorf("%s beside %s: got %q, want %q", c.backend, c.listed, got, c.want)
-		}
 	}
 }
 

@@ -31,18 +31,23 @@ func (r *statusReport) findings() map[string][]string {
 	}
 	for _, p := range shown {
 		switch {
-		case slices.Contains(r.Warnings, p.Warning):
-			add("warning", p.Warning)
+		case p.Kind == finding.Warning.Name:
+			add("warning", r.warningLine(p))
 		case p.Level == overview.Serious:
 			add("problem", problemLine(p))
 		default:
 			add("notice", problemLine(p))
 		}
 	}
-	for _, warning := range r.extraWarnings() {
-		add("warning", warning)
-	}
 	return found
+}
+
+// warningLine describes a warning. It leaves out the title if that only names the gateway that was asked.
+func (r *statusReport) warningLine(p overview.Problem) string {
+	if p.Title[0] == r.node {
+		return strings.TrimSuffix(p.Why, ".")
+	}
+	return problemLine(p)
 }
 
 // problemLine describes a problem. It leaves out the title if the details restate it.
@@ -68,7 +73,7 @@ func (r *statusReport) verdict(found map[string][]string) string {
 	}
 	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })
 	switch {
-	case !routine || len(r.extraWarnings()) > 0:
+	case !routine:
 		return "Needs attention: " + strings.Join(counts, ", ") + ". " + ready
 	case len(counts) > 0:
 		return "No action is needed. " + ready

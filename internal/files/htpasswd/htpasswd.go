@@ -29,7 +29,8 @@ func Read(path string) (hashes map[string]string, badLines []error, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if data, err = textfile.Decode(data); err != nil {
+	// A line that is not text must not fail the whole file, or the users that the same edit removes would keep their access.
+	if data, err = textfile.FollowMark(data); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	hashes = map[string]string{}

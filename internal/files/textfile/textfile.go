@@ -37,7 +37,7 @@ func errorAt(text []byte, offset int, problem string) *Error {
 
 // Decode returns data as UTF-8 without a byte order mark. If the result is not valid UTF-8, or has a NUL, it returns an [*Error].
 func Decode(data []byte) ([]byte, error) {
-	text, err := followMark(data)
+	text, err := FollowMark(data)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +51,8 @@ func Decode(data []byte) ([]byte, error) {
 	return text, nil
 }
 
-// followMark converts data to UTF-8 as its byte order mark says. Bytes without a mark stay as they are.
-func followMark(data []byte) ([]byte, error) {
+// FollowMark converts data to UTF-8 as its byte order mark says. Bytes without a mark stay as they are, and are not checked.
+func FollowMark(data []byte) ([]byte, error) {
 	text, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), data) // It replaces damaged UTF-16, and never fails.
 	if wasUTF16 := !bytes.HasSuffix(data, text); wasUTF16 {
 		if offset := bytes.IndexRune(text, utf8.RuneError); offset >= 0 {
@@ -65,7 +65,7 @@ func followMark(data []byte) ([]byte, error) {
 // Secret returns the secret that a file or variable holds: decoded, and without surrounding blanks and line ends. Binary data
 // only loses its trailing line ends. The error reports damaged UTF-16, and shows nothing of the secret.
 func Secret(saved string) (string, error) {
-	text, err := followMark([]byte(saved))
+	text, err := FollowMark([]byte(saved))
 	if err != nil {
 		return "", err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/config"
+	"weir/internal/config/ratelimit"
 )
 
 func translateCommand() *cobra.Command {
@@ -46,7 +47,7 @@ Anything that can't be converted is reported on standard error.`,
 			for _, s := range sources {
 				files = append(files, config.Source{Name: s.file, Text: s.text})
 			}
-			text, notes, err := config.ImportRatelimit(files, scope)
+			text, notes, err := ratelimit.Import(files, scope)
 			if err != nil {
 				return err
 			}

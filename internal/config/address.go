@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"weir/internal/config/faulttext"
 )
 
 // address is a host and port to listen on or to dial.
@@ -21,7 +23,7 @@ type address struct {
 // parseAddress reads host:port. It returns what is wrong, or "".
 func parseAddress(text string, needHost bool) (address, string) {
 	if scheme, _, ok := strings.Cut(text, "://"); ok {
-		advice := pastable(meantAddress(text, needHost))
+		advice := faulttext.Pastable(meantAddress(text, needHost))
 		if scheme == "https" && needHost {
 			advice += ", and set `tls: {enabled: true}` in the pool"
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"weir/internal/config/faulttext"
 )
 
 // This file checks listeners that decide for other proxies, and the rules of Envoy's rate limit service.
@@ -77,7 +79,7 @@ func (k *checker) checkRLS() {
 		matches := map[string]int{}
 		for j := range d.Rules {
 			r, at := &d.Rules[j], fmt.Sprintf("%s.rules[%d]", path, j)
-			match := matchText(r.Match)
+			match := MatchText(r.Match)
 			if first, twice := matches[match]; twice && len(r.Match) > 0 {
 				k.fault(at+".match", "this rule matches the same descriptor entries as rules[%d]: remove one", first)
 			}
@@ -93,8 +95,8 @@ func (k *checker) checkRLS() {
 	}
 }
 
-// matchText is equal for entries that match the same descriptors.
-func matchText(entries []RLSEntry) string {
+// MatchText is equal for entries that match the same descriptors.
+func MatchText(entries []RLSEntry) string {
 	var b strings.Builder
 	for _, e := range entries {
 		fmt.Fprintf(&b, "%q=%q,", e.Key, e.Value)
@@ -122,7 +124,7 @@ func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 		if name == r.Name {
 			k.fault(at, "a rule can't replace itself: specify another rule")
 		} else if !ruleNames.has(name) {
-			k.fault(at, "no rule in this domain is named %s; set `name: %s` on the rule you want to replace", quote(name), pastable(name))
+			k.fault(at, "no rule in this domain is named %s; set `name: %s` on the rule you want to replace", quote(name), faulttext.Pastable(name))
 		}
 	}
 }

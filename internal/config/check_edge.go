@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/internal/config/faulttext"
 	"weir/internal/files/pemfile"
 	"weir/internal/files/textfile"
 )
@@ -124,7 +125,7 @@ func (k *checker) checkCIDR(path, text string) {
 	}
 	if prefix.Masked() != prefix {
 		k.fault(path, "%s has host bits set: use %s, or %s for a single address", quote(text),
-			pastable(prefix.Masked().String()), pastable(netip.PrefixFrom(prefix.Addr(), prefix.Addr().BitLen()).String()))
+			faulttext.Pastable(prefix.Masked().String()), faulttext.Pastable(netip.PrefixFrom(prefix.Addr(), prefix.Addr().BitLen()).String()))
 	}
 }
 

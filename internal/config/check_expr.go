@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/config/faulttext"
 	"weir/internal/match/caseless"
 	"weir/internal/match/expr"
 	"weir/internal/match/route"
@@ -201,7 +202,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 			case slices.Contains(sourcesOf, meant) || meant == "client_ip" && arg != "":
 				meant += ":" + cmp.Or(arg, "NAME")
 			}
-			advice = fmt.Sprintf(": did you mean %s?", pastable(meant))
+			advice = fmt.Sprintf(": did you mean %s?", faulttext.Pastable(meant))
 		}
 		k.fault(path, "%s is not a valid dimension source%s", quote(d.From), advice)
 	case kind == "cert" && arg != "cn":

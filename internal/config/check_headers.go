@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/config/faulttext"
 	"weir/internal/config/routekeys"
 )
 
@@ -101,7 +102,7 @@ func (k *checker) checkHeaderName(path, name, value string) {
 		if host, _, _ := strings.Cut(value, ":"); !isHost(host) {
 			value = "api.internal"
 		}
-		k.fault(path, "the Host header cannot be changed here%s", inFile("; use `rewrite: {host: "+pastable(value)+"}`"))
+		k.fault(path, "the Host header cannot be changed here%s", inFile("; use `rewrite: {host: "+faulttext.Pastable(value)+"}`"))
 	case routekeys.IsWireHeader(name):
 		k.fault(path, "%s is a framing or hop-by-hop header that the gateway manages: remove it", quote(name))
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"weir/internal/config/faulttext"
 )
 
 // This file refuses settings under which a caller without rights gets further than one with too few.
@@ -94,7 +96,7 @@ func (c *Config) findUnlistedIssuers(r *Route, path, granted string, report warn
 	names := namesOf(issuers, func(s *Issuer) string { return s.Name })
 	report(path, "any issuer (%s) can grant the %s required by the route %s; list each issuer that you trust, as in "+
 		"`jwt: {issuers: [%s]}`",
-		firstFew(names.list), granted, r.Name, names.list[0])
+		faulttext.FirstFew(names.list), granted, r.Name, names.list[0])
 }
 
 // listsValues reports whether some claim must have particular values.
@@ -169,5 +171,5 @@ func (c *Config) WithoutPlanProblem() string {
 		return ""
 	}
 	return fmt.Sprintf("customers without a plan may use routes that plans exclude (%s): give each customer a plan, or "+
-		"set `default_plan` in the `auth` section of those routes", firstFew(open))
+		"set `default_plan` in the `auth` section of those routes", faulttext.FirstFew(open))
 }

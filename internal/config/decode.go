@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/internal/config/faulttext"
 	"weir/internal/config/yamltree"
 	"weir/internal/files/textfile"
 )
@@ -214,7 +215,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 		if n.Kind == yaml.ScalarNode {
 			items := strings.Split(n.Value, ",")
 			for i, item := range items {
-				items[i] = pastable(strings.TrimSpace(item))
+				items[i] = faulttext.Pastable(strings.TrimSpace(item))
 			}
 			example = "[" + strings.Join(items, ", ") + "]"
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weir/internal/config/exposure"
+	"weir/internal/config/faulttext"
 )
 
 // reach says which routes a policy limits.
@@ -185,5 +186,5 @@ func nameRoutes(names []string) string {
 	if len(names) == 1 {
 		return "the route " + names[0]
 	}
-	return "the routes " + firstFew(names)
+	return "the routes " + faulttext.FirstFew(names)
 }

@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"weir/internal/base/suggest"
+	"weir/internal/config/faulttext"
 	"weir/internal/config/yamltree"
 )
 
-// maxFaults bounds how many faults one file is told about; a file with more is not of this format.
-const maxFaults = 1000
+// MaxFaults bounds how many faults one file is told about; a file with more is not of this format.
+const MaxFaults = 1000
 
-// maxExtraFaults is maxFaults for a text of the API.
+// maxExtraFaults is MaxFaults for a text of the API.
 const maxExtraFaults = 100
 
 // Fault is one mistake in a configuration.
@@ -127,7 +128,7 @@ func (l *faultList) one() string {
 
 // full says whether no more faults are recorded.
 func (l *faultList) full() bool {
-	return len(l.list) >= maxFaults || (l.body != nil && len(l.list) >= maxExtraFaults)
+	return len(l.list) >= MaxFaults || (l.body != nil && len(l.list) >= maxExtraFaults)
 }
 
 // mark makes later checks silent about path.
@@ -161,13 +162,7 @@ func (l *faultList) err() error {
 	return l.list
 }
 
-// quote returns s in double quotes, escaped, and cut if it is long.
-func quote(s string) string {
-	if r := []rune(s); len(r) > 80 {
-		s = string(r[:77]) + "..."
-	}
-	return fmt.Sprintf("%q", s)
-}
+func quote(s string) string { return faulttext.Quote(s) }
 
 // didYouMean returns `: did you mean "x"?` for the known name nearest to name, or nothing if none is near.
 func didYouMean(name string, known []string) string {
@@ -195,27 +190,7 @@ func nearest(name string, known []string) string {
 	return best
 }
 
-var (
-	plainValue    = regexp.MustCompile(`^[\w/.]([\w/.: -]*[\w/.])?$`)
-	proposedValue = regexp.MustCompile(`(?:^|[ (])(-?\d[^ ,)]*)`)
-)
-
-// pastable returns s as it must be written in YAML, also inside { } and [ ].
-func pastable(s string) string {
-	if plainValue.MatchString(s) && !strings.Contains(s, ": ") {
-		return s
-	}
-	return strconv.Quote(s)
-}
+var proposedValue = regexp.MustCompile(`(?:^|[ (])(-?\d[^ ,)]*)`)
 
 // body is what a text of the API is to hold.
 type body struct{ one, example string }
-
-// firstFew lists the first names, for a message.
-func firstFew(names []string) string {
-	const shown = 5
-	if len(names) > shown {
-		names = append(names[:shown:shown], "…")
-	}
-	return strings.Join(names, ", ")
-}

@@ -56,6 +56,6 @@ func (in *Inputs) lossOf(path string) (isLost, isRequired bool) {
 
 // isEmptyDocument reports whether a text has no value. It may have comments.
 func isEmptyDocument(text []byte) bool {
-	documents, faults := readDocuments("", text)
+	documents, faults := ReadDocuments("", text)
 	return len(documents) == 0 && len(faults) == 0
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"weir/internal/config/faulttext"
 )
 
 // An included file is lost if it is deleted or empty. Without its routes, a broader route may serve their requests, so a reload
@@ -184,7 +186,7 @@ func (k *keeper) refuse(all loaded, cause string) loaded {
 	if k.onDisk.err != nil { // weir reload would fail too, so the errors come first.
 		return loaded{inputs: all.inputs, err: cmp.Or(all.err, k.onDisk.err)}
 	}
-	message := "dropping the deleted or empty " + firstFew(k.kept) + " would expose a route, and the last content conflicts with " +
+	message := "dropping the deleted or empty " + faulttext.FirstFew(k.kept) + " would expose a route, and the last content conflicts with " +
 		"other edits: restore it, or run weir reload to drop it. The conflict: " + cause
 	return loaded{inputs: all.inputs, err: Faults{{Message: message}}}
 }

@@ -110,7 +110,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	b.check()
 	var all Faults
 	for _, l := range lists {
-		all = append(all, l.list[:min(len(l.list), maxFaults-len(all))]...)
+		all = append(all, l.list[:min(len(l.list), MaxFaults-len(all))]...)
 	}
 	if len(all) > 0 {
 		return nil, all

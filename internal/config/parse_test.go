@@ -160,7 +160,7 @@ func TestAliasFlood(t *testing.T) {
 func TestFaultsAreBounded(t *testing.T) {
 	_, err := Parse("x", []byte("pools:\n"+strings.Repeat("  - {}\n", 20_000)), noEnv)
 	var faults Faults
-	if !errors.As(err, &faults) || len(faults) != maxFaults {
+	if !errors.As(err, &faults) || len(faults) != MaxFaults {
 		t.Errorf("%d faults", len(faults))
 	}
 }

@@ -35,8 +35,8 @@ func readTree(data []byte, faults *faultList) *yaml.Node {
 	return root
 }
 
-// readDocuments returns the documents of a YAML stream that are not empty.
-func readDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
+// ReadDocuments returns the documents of a YAML stream that are not empty.
+func ReadDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
 	var r yamltree.Reader
 	roots := r.Documents(data)
 	faults := &faultList{file: file}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/internal/base/credential"
+	"weir/internal/config/faulttext"
 	"weir/internal/match/expr"
 )
 
@@ -89,7 +90,7 @@ func (c *Config) warnOfChosenDimensions(warn warnFunc) {
 		}
 		if isOfCaller {
 			warn(path, "a client can choose its own %s on routes where no API key determines the value (%s): remove the "+
-				"dimension and add `auth` to those routes, %s", d.Name, firstFew(c.routesThatBelieve(d.Name)), advice)
+				"dimension and add `auth` to those routes, %s", d.Name, faulttext.FirstFew(c.routesThatBelieve(d.Name)), advice)
 		} else {
 			warn(path, "usage.by includes %s, so a client can choose which account is billed: bill by customer on routes with `auth`, %s", d.Name, advice)
 		}

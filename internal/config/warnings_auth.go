@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"weir/internal/config/faulttext"
 )
 
 // warnOfAuth finds weak password hashes, and limits by customer on routes that don't know their customers.
@@ -52,5 +54,5 @@ func (c *Config) unprovenWarning(p *Policy) string {
 		return ""
 	}
 	return fmt.Sprintf("the policy %s is keyed by %s, so it neither limits nor bills the routes without %s (%s): add `auth` to "+
-		"those routes, or restrict the policy to other routes", p.Name, p.Dimensions[by], lacking, firstFew(open))
+		"those routes, or restrict the policy to other routes", p.Name, p.Dimensions[by], lacking, faulttext.FirstFew(open))
 }

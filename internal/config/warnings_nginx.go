@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/config/faulttext"
 	"weir/internal/config/sample"
 	"weir/internal/match/route"
 )
@@ -170,7 +171,7 @@ func (r *Route) warnOfUnmatchablePatterns(warn warnFunc) {
 	}
 	advice := rule
 	if trimmed := strings.TrimSpace(expression); trimmed != "" && sample.MatchesSomePath(trimmed) {
-		advice = "remove the space, as in `path: " + pastable("~"+trimmed) + "`"
+		advice = "remove the space, as in `path: " + faulttext.Pastable("~"+trimmed) + "`"
 	}
 	warn("match.path", "no path can match this pattern: %s", advice)
 }
@@ -189,7 +190,7 @@ func adviceForLocation(path string) string {
 		rest, found := strings.CutPrefix(path, form.modifier)
 		meant := strings.Replace(form.prefix+strings.TrimSpace(rest)+form.suffix, "//*", "/*", 1)
 		if found && route.ParsePath(meant) == nil {
-			return quote(path) + " is not a valid path: use " + pastable(meant)
+			return quote(path) + " is not a valid path: use " + faulttext.Pastable(meant)
 		}
 	}
 	if strings.HasPrefix(path, "/") && strings.Contains(path, "?") {

@@ -1,8 +1,8 @@
-package config
+// Package ratelimit translates the configuration files of envoyproxy/ratelimit into a weir configuration.
+package ratelimit
 
 import (
 	"fmt"
-	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,10 +11,10 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/internal/base/identity"
+	"weir/internal/config"
+	"weir/internal/config/faulttext"
 	"weir/internal/config/yamltree"
 )
-
-// This file translates the configuration files of envoyproxy/ratelimit.
 
 type ratelimitFile struct {
 	Domain      string                `yaml:"domain" required:"true" doc:"the domain configured in Envoy's rate limit filter"`
@@ -51,11 +51,11 @@ var unitSeconds = map[string]int64{
 	"second": 1, "minute": 60, "hour": 3600, "day": 86400, "week": 7 * 86400, "month": 30 * 86400, "year": 365 * 86400,
 }
 
-// ImportRatelimit returns a whole configuration that answers as envoyproxy/ratelimit does under files, whose Text must be set. Files
+// Import returns a whole configuration that answers as envoyproxy/ratelimit does under files, whose Text must be set. Files
 // with the same domain are merged, and a Kubernetes manifest stands for the files in its ConfigMaps. The policies get that scope.
-// notes name what was not carried over. The error is [Faults].
-func ImportRatelimit(files []Source, scope string) (text []byte, notes Faults, err error) {
-	im := importer{scope: scope}
+// notes name what was not carried over. The error is [config.Faults].
+func Import(files []config.Source, scope string) (text []byte, notes config.Faults, err error) {
+	im := importer{scope: scope, names: map[string]bool{}}
 	var found ratelimitDocuments
 	for _, f := range files {
 		found.addFile(f)
@@ -63,23 +63,23 @@ func ImportRatelimit(files []Source, scope string) (text []byte, notes Faults, e
 	faults, notes := found.faults, found.notes
 	if len(files) > 0 && len(found.documents) == 0 && len(faults) == 0 {
 		message := "no ratelimit configuration found: expected a file or ConfigMap entry with `domain` and `descriptors`"
-		return nil, nil, append(notes, Fault{File: files[0].Name, Message: message})
+		return nil, nil, append(notes, config.Fault{File: files[0].Name, Message: message})
 	}
 	for _, doc := range found.documents {
-		im.faults, im.notes = &faultList{file: doc.file}, &faultList{file: doc.file}
+		im.faults, im.notes = config.NewForeignFile(doc.file), config.NewForeignFile(doc.file)
 		im.readDocument(doc.root)
-		faults = append(faults, im.faults.list...)
-		notes = append(notes, im.notes.list...)
+		faults = append(faults, im.faults.Messages()...)
+		notes = append(notes, im.notes.Messages()...)
 	}
 	if len(faults) > 0 {
-		return nil, nil, faults[:min(len(faults), maxFaults)]
+		return nil, nil, faults[:min(len(faults), config.MaxFaults)]
 	}
 	for _, d := range im.domains {
 		notes = append(notes, d.dropUnknownReplaces()...)
 	}
 	text = im.write()
 	noVariables := func(string) (string, bool) { return "", false }
-	if _, err := Parse("the imported configuration", text, noVariables); err != nil {
+	if _, err := config.Parse("the imported configuration", text, noVariables); err != nil {
 		return nil, nil, err
 	}
 	return text, notes, nil
@@ -89,43 +89,47 @@ func ImportRatelimit(files []Source, scope string) (text []byte, notes Faults, e
 type importer struct {
 	scope    string
 	domains  []*importedDomain
-	policies []string // as lines of YAML
-	names    nameSet  // of the policies
+	policies []string        // as lines of YAML
+	names    map[string]bool // of the policies
 
 	// The file being read.
 	root          *yaml.Node
-	faults, notes *faultList
+	faults, notes *config.ForeignFile
 }
 
 type importedDomain struct {
-	RLSDomain
-	matches nameSet // by matchText
+	config.RLSDomain
+	matches map[string]bool // by config.MatchText
 }
 
-func (im *importer) add(list *faultList, path, format string, args ...any) {
+func (im *importer) add(list *config.ForeignFile, path, format string, args ...any) {
 	n, _ := yamltree.Locate(im.root, path)
-	list.add(yamltree.PlaceOf(n), path, format, args...)
+	list.Addf(yamltree.PlaceOf(n), path, format, args...)
 }
 
 func (im *importer) readDocument(root *yaml.Node) {
 	im.root = root
 	if root.Kind != yaml.MappingNode || yamltree.Lookup(root, "domain") == nil && yamltree.Lookup(root, "descriptors") == nil {
-		im.faults.add(yamltree.PlaceOf(root), "", "not a ratelimit configuration file (expected `domain` and `descriptors`)%s", otherKind(root))
+		im.faults.Addf(yamltree.PlaceOf(root), "", "not a ratelimit configuration file (expected `domain` and `descriptors`)%s", otherKind(root))
 		return
 	}
 	im.dropMetadata(im.root, "")
 	var file ratelimitFile
-	d := &decoder{faults: im.faults, verbatim: true, yaml11: true}
-	d.value(im.root, reflect.ValueOf(&file).Elem(), nil)
-	if len(im.faults.list) > 0 {
+	im.faults.Decode(im.root, &file)
+	if len(im.faults.Messages()) > 0 {
 		return
 	}
 	i := slices.IndexFunc(im.domains, func(d *importedDomain) bool { return d.Domain == file.Domain })
 	if i < 0 {
 		i = len(im.domains)
-		im.domains = append(im.domains, &importedDomain{RLSDomain: RLSDomain{Domain: file.Domain}})
+		im.domains = append(im.domains, &importedDomain{RLSDomain: config.RLSDomain{Domain: file.Domain}, matches: map[string]bool{}})
 	}
 	im.readDescriptors(im.domains[i], file.Descriptors, nil, "")
+}
+
+// descriptorPath returns the path of descriptor i below parent, which is "" for the file.
+func descriptorPath(parent string, i int) string {
+	return strings.TrimPrefix(fmt.Sprintf("%s.descriptors[%d]", parent, i), ".")
 }
 
 // dropMetadata removes the free-form metadata of the descriptors below n, which the decoder has no type for.
@@ -138,10 +142,10 @@ func (im *importer) dropMetadata(n *yaml.Node, path string) {
 		if d = yamltree.Follow(d); d == nil || d.Kind != yaml.MappingNode {
 			continue
 		}
-		at := under(path, fmt.Sprintf("descriptors[%d]", i))
+		at := descriptorPath(path, i)
 		for j := 0; j+1 < len(d.Content); j += 2 {
 			if d.Content[j].Value == "metadata" {
-				im.notes.add(yamltree.PlaceOf(d.Content[j]), at+".metadata", "`metadata` was skipped: weir does not return dynamic metadata")
+				im.notes.Addf(yamltree.PlaceOf(d.Content[j]), at+".metadata", "`metadata` was skipped: weir does not return dynamic metadata")
 				d.Content = slices.Delete(d.Content, j, j+2)
 				break
 			}
@@ -151,15 +155,15 @@ func (im *importer) dropMetadata(n *yaml.Node, path string) {
 }
 
 // readDescriptors turns each descriptor that has a limit or no children into a rule. above are the entries of its ancestors.
-func (im *importer) readDescriptors(domain *importedDomain, list []ratelimitDescriptor, above []RLSEntry, path string) {
+func (im *importer) readDescriptors(domain *importedDomain, list []ratelimitDescriptor, above []config.RLSEntry, path string) {
 	for i := range list {
-		d, at := &list[i], under(path, fmt.Sprintf("descriptors[%d]", i))
-		rule := RLSRule{Match: append(slices.Clone(above), RLSEntry{Key: d.Key, Value: d.Value, Shared: d.ShareThreshold})}
-		if domain.matches.has(matchText(rule.Match)) {
-			im.add(im.faults, at, "the domain %s has this key and value twice: remove one", quote(domain.Domain))
+		d, at := &list[i], descriptorPath(path, i)
+		rule := config.RLSRule{Match: append(slices.Clone(above), config.RLSEntry{Key: d.Key, Value: d.Value, Shared: d.ShareThreshold})}
+		if domain.matches[config.MatchText(rule.Match)] {
+			im.add(im.faults, at, "the domain %s has this key and value twice: remove one", faulttext.Quote(domain.Domain))
 			continue
 		}
-		domain.matches.add(matchText(rule.Match))
+		domain.matches[config.MatchText(rule.Match)] = true
 		if d.DetailedMetric || d.ValueToMetric {
 			im.add(im.notes, at, "per-value metrics were skipped: weir reports metrics per policy, and lists the busiest keys in the console")
 		}
@@ -174,7 +178,7 @@ func (im *importer) readDescriptors(domain *importedDomain, list []ratelimitDesc
 }
 
 // readLimit completes a rule, and adds its policy.
-func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRule, path string) {
+func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *config.RLSRule, path string) {
 	l := d.RateLimit
 	rule.Name, rule.Unlimited = l.Name, l.Unlimited
 	for _, other := range l.Replaces {
@@ -185,7 +189,7 @@ func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRu
 	}
 	seconds := unitSeconds[strings.ToLower(l.Unit)] * l.UnitMultiplier
 	if seconds == 0 {
-		im.add(im.faults, path+".rate_limit.unit", "%s is not a valid unit: use second, minute, hour, day, week, month or year", quote(l.Unit))
+		im.add(im.faults, path+".rate_limit.unit", "%s is not a valid unit: use second, minute, hour, day, week, month or year", faulttext.Quote(l.Unit))
 		return
 	}
 	rule.Policy, rule.Overdraw = im.policyName(domain, rule.Match), true
@@ -206,7 +210,7 @@ func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRu
 var notInName = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
 
 // policyName names a rule's policy by its entries. Counts go by the name, so it must not depend on the other rules.
-func (im *importer) policyName(domain string, entries []RLSEntry) string {
+func (im *importer) policyName(domain string, entries []config.RLSEntry) string {
 	const longest = 100
 	parts := []string{domain}
 	for _, e := range entries {
@@ -222,13 +226,13 @@ func (im *importer) policyName(domain string, entries []RLSEntry) string {
 		altered = altered || parts[i] != part
 	}
 	name := strings.Join(parts, ".")
-	if strings.HasPrefix(name, RequestLimitPrefix) {
+	if strings.HasPrefix(name, config.RequestLimitPrefix) {
 		name = "_" + name
 	}
-	if altered || len(name) > longest || im.names.has(name) {
-		name = fmt.Sprintf("%s-%x", name[:min(len(name), longest)], identity.Of(domain, matchText(entries))[:3])
+	if altered || len(name) > longest || im.names[name] {
+		name = fmt.Sprintf("%s-%x", name[:min(len(name), longest)], identity.Of(domain, config.MatchText(entries))[:3])
 	}
-	im.names.add(name)
+	im.names[name] = true
 	return name
 }
 
@@ -243,15 +247,18 @@ func windowText(seconds int64) string {
 }
 
 // dropUnknownReplaces removes the names that no rule has. ratelimit ignores them, and weir refuses them.
-func (d *importedDomain) dropUnknownReplaces() (notes Faults) {
-	names := namesOf(d.Rules, func(r *RLSRule) string { return r.Name })
+func (d *importedDomain) dropUnknownReplaces() (notes config.Faults) {
+	names := map[string]bool{}
+	for i := range d.Rules {
+		names[d.Rules[i].Name] = d.Rules[i].Name != ""
+	}
 	for i := range d.Rules {
 		d.Rules[i].Replaces = slices.DeleteFunc(d.Rules[i].Replaces, func(name string) bool {
-			if !names.has(name) {
-				message := fmt.Sprintf("the `replaces` entry %s was skipped: no limit has that name", quote(name))
-				notes = append(notes, Fault{File: "domain " + quote(d.Domain), Message: message})
+			if !names[name] {
+				message := fmt.Sprintf("the `replaces` entry %s was skipped: no limit has that name", faulttext.Quote(name))
+				notes = append(notes, config.Fault{File: "domain " + faulttext.Quote(d.Domain), Message: message})
 			}
-			return !names.has(name)
+			return !names[name]
 		})
 	}
 	return notes
@@ -280,7 +287,7 @@ func (im *importer) write() []byte {
 	return b
 }
 
-func ruleText(r *RLSRule) string {
+func ruleText(r *config.RLSRule) string {
 	var entries, replaced []string
 	for _, e := range r.Match {
 		text := ""

@@ -1,9 +1,11 @@
-package config
+package ratelimit
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"weir/internal/config"
 )
 
 const ratelimitManifest = `---
@@ -55,7 +57,7 @@ func TestImportRatelimitNamesTheWrongFile(t *testing.T) {
 		"static_resources: {}":                "an Envoy configuration",
 		"{{- if .Values.limits }}\ndomain: a": "render it first",
 	} {
-		if _, _, err := ImportRatelimit([]Source{{Name: "f", Text: []byte(text)}}, "local"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := Import([]config.Source{{Name: "f", Text: []byte(text)}}, "local"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %q", text, err, want)
 		}
 	}

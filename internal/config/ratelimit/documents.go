@@ -1,4 +1,4 @@
-package config
+package ratelimit
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/internal/config"
+	"weir/internal/config/faulttext"
 	"weir/internal/config/yamltree"
 )
 
@@ -15,7 +17,7 @@ import (
 // ratelimitDocuments collects the documents to import, and a note for everything else.
 type ratelimitDocuments struct {
 	documents     []ratelimitDocument
-	faults, notes Faults
+	faults, notes config.Faults
 }
 
 type ratelimitDocument struct {
@@ -25,14 +27,14 @@ type ratelimitDocument struct {
 
 func (found *ratelimitDocuments) note(file string, n *yaml.Node, format string, args ...any) {
 	at := yamltree.PlaceOf(n)
-	found.notes = append(found.notes, Fault{File: file, Line: at.Line, Col: at.Col, Message: fmt.Sprintf(format, args...)})
+	found.notes = append(found.notes, config.Fault{File: file, Line: at.Line, Col: at.Col, Message: fmt.Sprintf(format, args...)})
 }
 
-func (found *ratelimitDocuments) addFile(f Source) {
-	roots, faults := readDocuments(f.Name, f.Text)
+func (found *ratelimitDocuments) addFile(f config.Source) {
+	roots, faults := config.ReadDocuments(f.Name, f.Text)
 	found.faults = append(found.faults, faults...)
 	if len(roots) == 0 && len(faults) == 0 {
-		found.notes = append(found.notes, Fault{File: f.Name, Message: "the file was skipped: it is empty"})
+		found.notes = append(found.notes, config.Fault{File: f.Name, Message: "the file was skipped: it is empty"})
 	}
 	found.addStream(f.Name, roots)
 }
@@ -61,22 +63,22 @@ func (found *ratelimitDocuments) addObject(file string, object *yaml.Node) {
 		return
 	}
 	if kind != "ConfigMap" && (kind != "" || yamltree.Lookup(object, "data") == nil) { // the items of a ConfigMapList have no kind
-		found.note(file, object, "the object %s was skipped: only the data of a ConfigMap is imported", quote(name))
+		found.note(file, object, "the object %s was skipped: only the data of a ConfigMap is imported", faulttext.Quote(name))
 		return
 	}
 	if binary := yamltree.Lookup(object, "binaryData"); binary != nil {
-		found.note(file, binary, "the binaryData of %s was skipped: decode it, and import the files", quote(name))
+		found.note(file, binary, "the binaryData of %s was skipped: decode it, and import the files", faulttext.Quote(name))
 	}
 	data := yamltree.Follow(yamltree.Lookup(object, "data"))
 	if data == nil || data.Kind != yaml.MappingNode || len(data.Content) == 0 {
-		found.note(file, object, "the object %s was skipped: it has no data", quote(name))
+		found.note(file, object, "the object %s was skipped: it has no data", faulttext.Quote(name))
 		return
 	}
 	for i := 0; i+1 < len(data.Content); i += 2 {
 		key, value := data.Content[i], yamltree.Follow(data.Content[i+1])
 		inner := fmt.Sprintf("%s (%s): %s", file, name, key.Value)
 		if value == nil || !found.addEntry(inner, value.Value) {
-			found.note(file, key, "%s in %s was skipped: it has no ratelimit descriptors", quote(key.Value), quote(name))
+			found.note(file, key, "%s in %s was skipped: it has no ratelimit descriptors", faulttext.Quote(key.Value), faulttext.Quote(name))
 		}
 	}
 }
@@ -85,7 +87,7 @@ var descriptorsKey = regexp.MustCompile(`(?m)^descriptors *:`)
 
 // addEntry adds a ConfigMap's entry. It reports false for the file of another program.
 func (found *ratelimitDocuments) addEntry(file, text string) bool {
-	roots, faults := readDocuments(file, []byte(text))
+	roots, faults := config.ReadDocuments(file, []byte(text))
 	if len(faults) > 0 && descriptorsKey.MatchString(text) {
 		found.faults = append(found.faults, faults...)
 		return true

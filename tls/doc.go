@@ -25,7 +25,7 @@
 //
 // # Warnings
 //
-// config.Config.Warnings reports expired and unreadable certificates at load time. This package logs the same warnings only for
+// lint.Warnings reports expired and unreadable certificates at load time. This package logs the same warnings only for
 // files that change while it runs.
 //
 // # Sessions

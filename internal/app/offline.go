@@ -8,6 +8,7 @@ import (
 	"weir/gateway/explain"
 	"weir/internal/app/listeners"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/fleet"
 	"weir/internal/telemetry"
 )
@@ -22,7 +23,7 @@ func Validate(conf *config.Config) (warnings config.Faults, err error) {
 		return nil, err
 	}
 	snap.Discard()
-	return conf.Warnings(time.Now()), nil
+	return lint.Warnings(conf, time.Now()), nil
 }
 
 // compile checks what config cannot: it builds everything and starts nothing.

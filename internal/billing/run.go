@@ -10,6 +10,7 @@ import (
 
 	"weir/internal/base/backoff"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/usage/invoice"
 	"weir/internal/usage/report"
 )
@@ -54,7 +55,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		return err
 	}
 	var doubts concerns
-	for i, text := range conf.PolicyBillingWarnings() {
+	for i, text := range lint.PolicyBillingWarnings(conf) {
 		if conf.Policies[i].Mode == "off" {
 			doubts.warn(text)
 		}

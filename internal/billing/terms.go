@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/internal/config"
+	"weir/internal/config/lint"
 )
 
 // terms are the parts of a configuration that decide a bill.
@@ -79,7 +80,7 @@ func termsOf(conf *config.Config) terms {
 				p.Mode == "off", stored(p.Cost), stored(p.Settle), stored(p.When), p.Routes)
 		}
 	}
-	for _, text := range conf.PolicyBillingWarnings() {
+	for _, text := range lint.PolicyBillingWarnings(conf) {
 		t.Warnings = append(t.Warnings, text)
 	}
 	return t

@@ -121,16 +121,3 @@ func (k *checker) checkACMEDNS(d *ACMEDNS) {
 		}
 	}
 }
-
-// warnOfACME finds fleets whose gateways can't share their certificates.
-func (c *Config) warnOfACME(warn warnFunc) {
-	const outcome = "so each gateway orders its own certificates and can't answer challenges for other gateways"
-	shared := c.Control.Backend() != "file"
-	switch {
-	case !c.TLS.ACME.Enabled:
-	case !shared && c.Cluster.Enabled:
-		warn("tls.acme.enabled", "the cluster has no control store, %s: set control.members, control.etcd or control.postgres", outcome)
-	case shared && len(c.Control.Keys()) == 0 && len(c.Cluster.ClusterKeys()) == 0:
-		warn("tls.acme.enabled", "there is no key to encrypt certificates in the control store, %s: set control.seal_keys to a key from weir keygen", outcome)
-	}
-}

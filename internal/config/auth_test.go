@@ -4,32 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 )
 
 const keyRoute = "pools: [{name: api, demo: {}}]\nroutes:\n  - {name: api, match: {path: /api}, pool: api, auth: {require: [key], key: {query: k}}}\n"
-
-func TestAuthWarnings(t *testing.T) {
-	f := func(text, want string) {
-		t.Helper()
-		got := fmt.Sprint(mustParse(t, keyRoute+text).Warnings(time.Now()))
-		if warned := strings.Contains(got, "auth"); warned != (want != "") || !strings.Contains(got, want) {
-			t.Errorf("%s: got %q, want %q", text, got, want)
-		}
-	}
-	const open = "  - {name: open, pool: api}\n"
-	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]", "")
-	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api, open]}]", "routes without auth (open)")
-	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api]}]", "")
-	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]\ndimensions: [{name: customer, from: host}]", "")
-	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
-	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "always returns 401")
-
-	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
-	f(bySubject, "add `auth: {require: [jwt]}` to the policy's routes")
-	f(strings.Replace(bySubject, "limit: 1", "limit: 1, routes: [api]", 1), "routes without auth that requires jwt (api)")
-	f(bySubject+"jwt: {jwks_url: 'https://a.example/keys', issuer: a, audience: api}", "")
-}
 
 const issuerAndSubject = `auth: {issuers: [{name: a, issuer: "https://a.example", audience: api}]}
 dimensions: [{name: subject, from: "jwt:sub"}]
@@ -44,7 +21,7 @@ func TestRoutesCannotMatchOnClaimsOfIssuers(t *testing.T) {
 
 func TestCallerDimensionsCountTowardsTheLimit(t *testing.T) {
 	text := keyRoute + "dimensions:\n"
-	for i := range maxDimensions - len(callerDimensions) {
+	for i := range maxDimensions - len(CallerDimensions) {
 		text += fmt.Sprintf("  - {name: d%d, from: host}\n", i)
 	}
 	mustParse(t, text)

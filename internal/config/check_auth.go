@@ -45,7 +45,7 @@ func (k *checker) checkAuth() {
 	ofCaller := k.c.dimensionsOfCaller()
 	for i := range k.c.Routes {
 		r, path := &k.c.Routes[i], fmt.Sprintf("routes[%d].", i)
-		if name := k.c.firstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
+		if name := k.c.FirstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
 			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated%s", name,
 				inFile(": list the route in a plan's `routes`, or move the condition to a policy"))
 		}
@@ -57,18 +57,18 @@ func (k *checker) checkAuth() {
 
 // dimensionsOfCaller returns the dimensions that only a route's auth fills, and those that are computed from them.
 func (c *Config) dimensionsOfCaller() []string {
-	names := slices.Concat(c.CallerDimensions(), c.issuerDimensions())
+	names := slices.Concat(c.CallerDimensions(), c.IssuerDimensions())
 	for _, d := range c.Dimensions {
-		if source, ok := strings.CutPrefix(d.From, "expr:"); ok && c.firstRead(strings.TrimSpace(source), expr.String, names) != "" {
+		if source, ok := strings.CutPrefix(d.From, "expr:"); ok && c.FirstRead(strings.TrimSpace(source), expr.String, names) != "" {
 			names = append(names, d.Name)
 		}
 	}
 	return names
 }
 
-// issuerDimensions returns the dimensions that only routes which require jwt have: the claims, if only auth.issuers verifies tokens.
-func (c *Config) issuerDimensions() (names []string) {
-	if c.JWT.hasKeys() || len(c.AuthSettings().Issuers) == 0 {
+// IssuerDimensions returns the dimensions that only routes which require jwt have: the claims, if only auth.issuers verifies tokens.
+func (c *Config) IssuerDimensions() (names []string) {
+	if c.JWT.HasKeys() || len(c.AuthSettings().Issuers) == 0 {
 		return nil
 	}
 	for _, d := range c.Dimensions {
@@ -79,8 +79,8 @@ func (c *Config) issuerDimensions() (names []string) {
 	return names
 }
 
-// firstRead returns the first of the dimensions that an expression reads, or "". A broken expression reads none.
-func (c *Config) firstRead(source string, kind expr.Kind, dimensions []string) string {
+// FirstRead returns the first of the dimensions that an expression reads, or "". A broken expression reads none.
+func (c *Config) FirstRead(source string, kind expr.Kind, dimensions []string) string {
 	if source == "" || len(dimensions) == 0 || c.known.exprs.env == nil {
 		return ""
 	}
@@ -97,8 +97,8 @@ func (c *Config) firstRead(source string, kind expr.Kind, dimensions []string) s
 }
 
 func (k *checker) checkIssuer(s *Issuer, path string) {
-	if n := len(s.Secret); n > 0 && n < minSecret {
-		k.fault(path+"secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, minSecret)
+	if n := len(s.Secret); n > 0 && n < MinSecret {
+		k.fault(path+"secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, MinSecret)
 	}
 	if s.JWKSFile != "" && !k.c.source.renewal {
 		k.report(path+"jwks_file", keySetProblem(s.JWKSFile))
@@ -161,7 +161,7 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 	if a.Accepts("jwt") {
 		k.checkTokenAuth(&a.JWT, path)
 	}
-	if a.Accepts("mtls") && !k.c.hasClientAuth(ClientAuth.verifies) {
+	if a.Accepts("mtls") && !k.c.hasClientAuth(ClientAuth.Verifies) {
 		k.fault(path+"require", "client certificates are not enabled%s", inFile("; add `tls: {client_auth: {mode: request, ca: …}}`"))
 	}
 	if a.Accepts("basic") {

@@ -83,12 +83,12 @@ func (b bodyUse) inExpression(source string, kind expr.Kind) bool {
 			return true
 		}
 	}
-	return b.c.firstRead(source, kind, b.dimensions) != ""
+	return b.c.FirstRead(source, kind, b.dimensions) != ""
 }
 
 func (b bodyUse) inPolicy(p *Policy) bool {
 	inOverride := slices.ContainsFunc(p.Overrides, func(o Override) bool { return b.inExpression(o.When, expr.Bool) })
-	return inOverride || b.inDimensions(p.needs()...) || b.inExpression(p.When, expr.Bool) || b.inExpression(p.Cost, expr.Int)
+	return inOverride || b.inDimensions(p.Needs()...) || b.inExpression(p.When, expr.Bool) || b.inExpression(p.Cost, expr.Int)
 }
 
 // checkBodyUse finds what needs a body where none is read.
@@ -105,11 +105,12 @@ func (k *checker) checkBodyUse() {
 	}
 }
 
-// warnOfBodies finds routes that can't read the bodies that they are meant to.
-func (c *Config) warnOfBodies(warn warnFunc) {
+// BodyReaders reports for each route whether its limits, usage or routing depend on the request's body.
+// named has the routes that such a policy lists.
+func (c *Config) BodyReaders() (readers []bool, named map[string]bool) {
 	body := c.bodyUse()
 	everywhere := c.Usage.Enabled && body.inDimensions(c.Usage.By...)
-	named := map[string]bool{}
+	named = map[string]bool{}
 	for i := range c.Policies {
 		if p := &c.Policies[i]; p.Mode == "enforce" && !p.byDescriptor && body.inPolicy(p) {
 			everywhere = everywhere || len(p.Routes) == 0
@@ -119,41 +120,9 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 		}
 	}
 	for i := range c.Routes {
-		r, path := &c.Routes[i], fmt.Sprintf("routes[%d]", i)
+		r := &c.Routes[i]
 		reads := everywhere || named[r.Name] || body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)
-		if reads || !r.Request.JSON.Empty() {
-			c.warnOfJSONLimit(r, path+".request.json.max", warn)
-		}
-		switch {
-		case r.IgnoreBody && named[r.Name]:
-			warn(path+".ignore_body", "a policy on this route reads the body and will see an empty body: remove ignore_body")
-		case r.IgnoreBody || !reads:
-		case r.OnlyDecides() && c.hasForwardAuth():
-			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500; set `ignore_body: true`, or proxy the route")
-		}
+		readers = append(readers, reads)
 	}
-}
-
-// warnOfJSONLimit finds a lower limit that makes a route's request.json.max ineffective.
-func (c *Config) warnOfJSONLimit(r *Route, path string, warn warnFunc) {
-	const copies = 6 // of a body that is read, changed and sent, with the buffers that it has outgrown
-	limit := r.Request.JSON.Max
-	if _, given := c.source.locate(path); !given {
-		return
-	}
-	if copies*limit > c.Node.JSONMemory {
-		warn(path, "a %v body may not fit in node.json_memory: increase node.json_memory to %v", limit, copies*limit)
-	}
-	if r.Body != nil {
-		if *r.Body != 0 && *r.Body < limit {
-			warn(path, "the route's body limit of %v is lower and applies first; set `body: %v`", *r.Body, limit)
-		}
-		return
-	}
-	for i := range c.Listeners {
-		if l := &c.Listeners[i]; l.Decide == "" && l.Limits.Body != 0 && l.Limits.Body < limit {
-			warn(path, "the listener %s rejects bodies over %v before this limit applies; set `body: %v` on the route", l.Name, l.Limits.Body, limit)
-			return
-		}
-	}
+	return readers, named
 }

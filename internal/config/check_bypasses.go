@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +17,7 @@ import (
 
 func (k *checker) checkBypasses() {
 	k.checkTrustedProxies()
-	routes := k.c.routeSet()
+	routes := k.c.RouteSet()
 	if routes.Table() == nil {
 		return
 	}
@@ -58,7 +59,7 @@ func excludesAddresses(allow, deny *[]string) bool {
 }
 
 func (k *checker) checkHiddenGuards(audit *exposure.Audit) {
-	hidden := k.c.routeSet().Hidden()
+	hidden := k.c.RouteSet().Hidden()
 	for _, i := range slices.Sorted(maps.Keys(hidden)) {
 		lacked := audit.LackedByHider(i)
 		if lacked == "" {
@@ -79,22 +80,23 @@ func (k *checker) gapOf(i int) exposure.Gap {
 // checkDirectoryPath refuses a path such as /staff/ if a later route serves the paths below it. In nginx, it is a prefix.
 func (k *checker) checkDirectoryPath(audit *exposure.Audit, i int) {
 	r := &k.c.Routes[i]
-	if !r.Match.namesDirectory() {
+	if !r.Match.NamesDirectory() {
 		return
 	}
 	gap := k.gapOf(i)
 	gap.Meant.Path += "*"
 	if open := audit.OpenRouteIn(gap); open != "" {
-		k.fault(fmt.Sprintf("routes[%d].match.path", i), "%s", directoryAdvice(r, open))
+		k.fault(fmt.Sprintf("routes[%d].match.path", i), "%s", DirectoryAdvice(r, open))
 	}
 }
 
-// namesDirectory reports whether m's path ends in a slash that makes no difference.
-func (m *Match) namesDirectory() bool {
+// NamesDirectory reports whether m's path ends in a slash that makes no difference.
+func (m *Match) NamesDirectory() bool {
 	return len(m.Path) > 1 && m.Path[0] == '/' && strings.HasSuffix(m.Path, "/") && !m.ExactSpelling
 }
 
-func directoryAdvice(r *Route, open string) string {
+// DirectoryAdvice says that r protects only its own path, and that the paths below it go to the route named open.
+func DirectoryAdvice(r *Route, open string) string {
 	return fmt.Sprintf("the route %s protects only %s, and the paths below it go to the route %s: write %[2]s* to protect those too, "+
 		"or remove the trailing slash to leave them open", r.Name, r.Match.Path, open)
 }
@@ -133,7 +135,7 @@ func (k *checker) checkOmittedField(audit *exposure.Audit, i int) {
 // checkForeignSyntax refuses a match in another router's syntax if a later route serves the requests that it seems to match.
 func (k *checker) checkForeignSyntax(audit *exposure.Audit, i int) {
 	r := &k.c.Routes[i]
-	if j := slices.IndexFunc(r.Match.Methods, wildcardMethod.MatchString); j >= 0 {
+	if j := slices.IndexFunc(r.Match.Methods, WildcardMethod.MatchString); j >= 0 {
 		gap := k.gapOf(i)
 		gap.Meant.Methods = nil
 		if open := audit.OpenRouteIn(gap); open != "" {
@@ -142,7 +144,7 @@ func (k *checker) checkForeignSyntax(audit *exposure.Audit, i int) {
 				r.Name, r.Match.Methods[j], open)
 		}
 	}
-	if foreignPath.MatchString(r.Match.Path) {
+	if ForeignPath.MatchString(r.Match.Path) {
 		gap := k.gapOf(i)
 		gap.Meant.Path = directoryBeforeForeignSyntax(r.Match.Path) + "*"
 		if open := audit.OpenRouteIn(gap); open != "" {
@@ -158,3 +160,9 @@ func directoryBeforeForeignSyntax(path string) string {
 	fixed := path[:strings.IndexAny(path, "[($~")]
 	return cmp.Or(fixed[:strings.LastIndexByte(fixed, '/')+1], "/")
 }
+
+// WildcardMethod finds what other routers read as several methods.
+var WildcardMethod = regexp.MustCompile(`^(?i:any|all)$|[*|]`)
+
+// ForeignPath finds /[id], /x(.:format), /x$ and a regular expression that does not start with a slash, such as ~^x.
+var ForeignPath = regexp.MustCompile(`^/.*(\(\.:|\$$)|^(/.*)?/\[.*\]|^~\^[A-Za-z0-9]([^?*|]|$)[^|]*$`)

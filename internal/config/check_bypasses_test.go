@@ -180,10 +180,6 @@ func TestManyRoutesHideNoError(t *testing.T) {
 	}
 }
 
-func TestTooManyRoutesToAuditNeedNoWarning(t *testing.T) {
-	warnsNot(t, twoPools+numberedRoutes(1100, "{name: r#, match: {path: '/r#/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /r#}}"))
-}
-
 func TestRefusalOfSpellingsThroughAnotherPool(t *testing.T) {
 	const (
 		want    = "of the route staff through the route rest (for example, GET /STAFF/example): use one pool for both routes"

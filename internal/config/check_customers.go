@@ -116,17 +116,3 @@ func (k *customerChecker) checkKey(key *CustomerKey, path string) {
 		k.keys[hash.ID()] = path
 	}
 }
-
-// warnOfEarlyPlans finds the customers whose first plan is dated ahead. Nothing would restrict them until then, so it applies at once.
-func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
-	zone := c.Usage.Location()
-	for i, listed := range c.Customers {
-		if listed.Since == "" || len(listed.FormerPlans) > 0 {
-			continue
-		}
-		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
-			warn(fmt.Sprintf("customers[%d].since", i), "the `since` date is in the future and no earlier plan is listed, "+
-				"so this plan applies immediately, without the monthly fee: list the customer's current plan under former_plans")
-		}
-	}
-}

@@ -134,7 +134,7 @@ func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
 	if withoutDimensions := (bodyUse{c: k.c}); withoutDimensions.inPolicy(p) {
 		k.fault(path, "the policy %s reads request.json, but Envoy does not send the body: use a dimension from the descriptor", p.Name)
 	}
-	for _, name := range p.needs() {
+	for _, name := range p.Needs() {
 		isEntry := slices.ContainsFunc(r.Match, func(e RLSEntry) bool { return RLSDimension(e.Key) == name })
 		isDerived := slices.ContainsFunc(k.c.Dimensions, func(d Dimension) bool {
 			return d.Name == name && (d.Default != "" || strings.HasPrefix(d.From, "expr:") || strings.HasPrefix(d.From, "client_ip"))

@@ -150,22 +150,22 @@ func (k *checker) checkServerName(path, name string) {
 	}
 }
 
-// minSecret is the least length of a key shared with who issues tokens, in bytes: that of a SHA-256.
-const minSecret = 32
+// MinSecret is the least length of a key shared with who issues tokens, in bytes: that of a SHA-256.
+const MinSecret = 32
 
 // maxKeys bounds a file of public keys.
 const maxKeys = 1 << 20
 
-// hasKeys says whether j has anything to tell a good token by.
-func (j *JWT) hasKeys() bool { return j.Secret != "" || j.JWKSFile != "" || j.JWKSURL != "" }
+// HasKeys says whether j has anything to tell a good token by.
+func (j *JWT) HasKeys() bool { return j.Secret != "" || j.JWKSFile != "" || j.JWKSURL != "" }
 
 func (k *checker) checkJWT() {
 	j := &k.c.JWT
 	if !isToken(j.Header) {
 		k.fault("jwt.header", "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(j.Header))
 	}
-	if n := len(j.Secret); n > 0 && n < minSecret {
-		k.fault("jwt.secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, minSecret)
+	if n := len(j.Secret); n > 0 && n < MinSecret {
+		k.fault("jwt.secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, MinSecret)
 	}
 	if j.JWKSFile != "" && !k.c.source.renewal {
 		k.report("jwt.jwks_file", keySetProblem(j.JWKSFile))

@@ -14,9 +14,10 @@ import (
 )
 
 // BuiltinDimensions are always available. Only key, which holds the key of an API check, may be redefined.
-var BuiltinDimensions = []string{"ip", "host", "path", "method", "route", keyDimension}
+var BuiltinDimensions = []string{"ip", "host", "path", "method", "route", KeyDimension}
 
-const keyDimension = "key"
+// KeyDimension is the built-in dimension that holds the key of an API check.
+const KeyDimension = "key"
 
 // templateNames are what a template may name besides dimensions.
 var templateNames = []string{"uri", "query"}
@@ -44,13 +45,13 @@ func (k *checker) checkDimensions() {
 	for i := range k.c.Dimensions {
 		d := &k.c.Dimensions[i]
 		path := fmt.Sprintf("dimensions[%d]", i)
-		if d.Name != keyDimension {
+		if d.Name != KeyDimension {
 			own++
 		}
-		if most := maxDimensions - len(ofCaller); own == most+1 && d.Name != keyDimension && len(ofCaller) > 0 {
+		if most := maxDimensions - len(ofCaller); own == most+1 && d.Name != KeyDimension && len(ofCaller) > 0 {
 			k.fault(path, "at most %d dimensions are allowed in addition to %s, which are defined automatically by `auth`, `plans` and `customers`"+
 				": remove unused dimensions", most, strings.Join(ofCaller, ", "))
-		} else if own == most+1 && d.Name != keyDimension {
+		} else if own == most+1 && d.Name != KeyDimension {
 			k.fault(path, "at most %d dimensions are allowed: remove unused dimensions", maxDimensions)
 		}
 		k.checkDimensionName(path+".name", d.Name, first, i)
@@ -109,7 +110,7 @@ func (k *checker) checkDimensionName(path, name string, first map[string]int, in
 	}
 	j, twice := first[name]
 	switch {
-	case slices.Contains(BuiltinDimensions, name) && name != keyDimension:
+	case slices.Contains(BuiltinDimensions, name) && name != KeyDimension:
 		k.fault(path, "the dimension %s is built in: use it without defining it, or choose another name", quote(name))
 	case slices.Contains(templateNames, name):
 		k.fault(path, "the name %s is reserved for the template variable ${%s}: choose another name", quote(name), name)
@@ -157,7 +158,7 @@ func (d *Dimension) normalizeProblem() (key, problem string) {
 		return "", ""
 	case slices.Contains(sourcesAlone, kind):
 		return ".normalize", "a value from " + kind + " cannot be normalized: remove normalize"
-	case slices.Contains(callerDimensions, d.Name):
+	case slices.Contains(CallerDimensions, d.Name):
 		return ".normalize", "the dimension " + d.Name + " is compared with names in their exact spelling: remove normalize"
 	}
 	advice := func(value string) string {
@@ -207,7 +208,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "%s is not a valid dimension source%s", quote(d.From), advice)
 	case kind == "cert" && arg != "cn":
 		k.fault(path, "%s is not a valid dimension source: the only certificate source is cert:cn", quote(d.From))
-	case kind == "cert" && !k.c.hasClientAuth(ClientAuth.verifies):
+	case kind == "cert" && !k.c.hasClientAuth(ClientAuth.Verifies):
 		k.fault(path, "client certificates are not enabled; add `tls: {client_auth: {mode: request, ca: …}}`")
 	case kind == "json":
 		k.checkJSONPath(path, arg)
@@ -220,7 +221,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "%s needs a name: use %s:NAME", quote(d.From), kind)
 	case kind == "form" && strings.Contains(arg, "[]"):
 		k.fault(path, "[] selects multiple values, but a dimension can have only one: use a field such as form:user[email]")
-	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
+	case kind == "jwt" && !k.c.JWT.HasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
 		k.fault(path, "no JWT verification keys are configured; add `jwt: {jwks_url: …, audience: …}` at the top level, or set jwt.jwks_file or jwt.secret")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):
 		k.fault(path, "%s is not a valid %s name: use letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)
@@ -254,7 +255,7 @@ func (k *checker) checkTemplate(path, text string) {
 			}
 		} else if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
 			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it in the dimensions section, or use $${ to escape it")
-			if instead := (&Route{}).adviceForVariable("$"+name, true); instead != "" {
+			if instead := (&Route{}).AdviceForVariable("$"+name, true); instead != "" {
 				advice = ": " + instead
 			}
 			if name == "client_ip" {

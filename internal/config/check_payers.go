@@ -36,7 +36,7 @@ func (k *checker) declares(name, key string) bool {
 // checkUsageRoute refuses a usage route on which a client can name another payer. One dimension that the client must prove
 // is enough to keep payers apart.
 func (k *checker) checkUsageRoute(r *Route, path string) {
-	chosen := k.c.chosenDimensions()
+	chosen := k.c.ChosenDimensions()
 	var named, declaration string
 	for _, name := range k.c.Usage.By {
 		switch {

@@ -11,7 +11,7 @@ import (
 // checkPlans checks the names, routes and limits of plans. Policies must have what they inherit.
 func (k *checker) checkPlans() {
 	k.checkNames("plans", len(k.c.Plans), func(i int) string { return k.c.Plans[i].Name })
-	policies := k.c.policiesByName()
+	policies := k.c.PoliciesByName()
 	for i := range k.c.Plans {
 		plan, path := &k.c.Plans[i], fmt.Sprintf("plans[%d]", i)
 		for j, name := range plan.Routes {
@@ -48,7 +48,8 @@ func (k *checker) checkPlanLimit(path string, l PlanLimit, p *Policy) {
 // maxShared is the most that gateways count together: counts are told in 1/256 units, in floating point.
 const maxShared = 1 << 46
 
-func (c *Config) policiesByName() map[string]*Policy {
+// PoliciesByName returns the policies for looking up the limits of plans. It is nil without plans.
+func (c *Config) PoliciesByName() map[string]*Policy {
 	if len(c.Plans) == 0 {
 		return nil
 	}
@@ -57,28 +58,4 @@ func (c *Config) policiesByName() map[string]*Policy {
 		all[c.Policies[i].Name] = &c.Policies[i]
 	}
 	return all
-}
-
-// warnOfPlans finds the limits of plans that have no effect, or another than it seems.
-func (c *Config) warnOfPlans(warn func(path, format string, args ...any)) {
-	policies := c.policiesByName()
-	names := slices.Sorted(maps.Keys(policies))
-	var hints hints
-	for i := range c.Plans {
-		plan := &c.Plans[i]
-		for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
-			path := fmt.Sprintf("plans[%d].limits.%s", i, name)
-			switch p := policies[name]; {
-			case p == nil:
-				warn(path, "plan %s: this limit has no effect unless the policy exists in the control store; %s",
-					plan.Name, hints.undefined("policy", name, names))
-			case len(p.Dimensions) == 0:
-				warn(path, "plan %s: policy %s counts all clients together; set `dimensions: [customer]` on the policy to limit each customer separately",
-					plan.Name, name)
-			case len(p.Dimensions) > 1 && slices.Contains(p.Dimensions, "plan") && slices.Contains(c.CallerDimensions(), "plan"):
-				warn(path, "plan %s: policy %s is keyed by plan, so changing plans resets the usage counter: remove `plan` from the policy's dimensions",
-					plan.Name, name)
-			}
-		}
-	}
 }

@@ -419,7 +419,7 @@ func (p *Policy) always() bool { return p.Mode != "off" && p.When == "" && !p.by
 // add adds policy i with its ancestors, but not those of besides.
 func (a *unconditional) add(b *policySet, i int, besides *unconditional) {
 	a.by = append(a.by, i)
-	for range maxDepth + 1 {
+	for range MaxDepth + 1 {
 		p := &b.policies[i]
 		if p.always() && !slices.Contains(a.all, i) && (besides == nil || !slices.Contains(besides.all, i)) {
 			a.all = append(a.all, i)

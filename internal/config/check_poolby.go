@@ -29,7 +29,7 @@ func (k *checker) checkPoolBy(r *Route, path string) {
 		if s.For != nil {
 			k.checkPoolValues(fmt.Sprintf("%s.split[%d].for", path, i), r.PoolBy, *s.For)
 		}
-		for _, value := range s.values() {
+		for _, value := range s.Values() {
 			entries[value]++
 		}
 	}
@@ -39,14 +39,14 @@ func (k *checker) checkPoolBy(r *Route, path string) {
 			continue
 		}
 		s.Weight = 1
-		if slices.ContainsFunc(s.values(), func(value string) bool { return entries[value] > 1 }) {
+		if slices.ContainsFunc(s.Values(), func(value string) bool { return entries[value] > 1 }) {
 			k.fault(at, "is missing: another pool serves the same requests, so give each pool a weight")
 		}
 	}
 }
 
-// values returns For, where "" stands for all other values.
-func (s *Split) values() []string {
+// Values returns For, where "" stands for all other values.
+func (s *Split) Values() []string {
 	if s.For == nil {
 		return []string{""}
 	}
@@ -63,20 +63,6 @@ func (k *checker) checkPoolValues(path, dimension string, values []string) {
 			if value != d.Default && !slices.Contains(*d.Values, value) {
 				k.fault(fmt.Sprintf("%s[%d]", path, i), "the dimension %s can never be %s%s", d.Name, quote(value),
 					inFile(": add this value to the dimension's `values` list"))
-			}
-		}
-	}
-}
-
-// warnOfPoolPlans finds pools for plans that the file lacks. That is no error, because the control store may have them.
-func (c *Config) warnOfPoolPlans(r *Route, path string, warn warnFunc) {
-	if r.PoolBy != "plan" || !slices.Contains(c.CallerDimensions(), r.PoolBy) {
-		return
-	}
-	for i, s := range r.Split {
-		for _, name := range s.values() {
-			if name != "" && !slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Name == name }) {
-				warn(fmt.Sprintf("%s.split[%d].for", path, i), "the configuration file has no plan %s: check the name", quote(name))
 			}
 		}
 	}

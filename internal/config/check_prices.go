@@ -135,9 +135,9 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
 			k.fault(path, "this condition selects billing accounts, not routes: use the price's `routes` key to select routes")
-		case k.c.BillsPlans() && items == nil && name != customerDimension && k.c.bodyUse().inDimensions(name):
+		case k.c.BillsPlans() && items == nil && name != CustomerDimension && k.c.bodyUse().inDimensions(name):
 			k.fault(path, "an override applies to all of a customer's usage, so it can't use %s: add a separate price with this condition", name)
-		case k.c.BillsPlans() && name != customerDimension && !slices.Contains(items, name):
+		case k.c.BillsPlans() && name != CustomerDimension && !slices.Contains(items, name):
 			k.fault(path, "with plans, invoices are issued per customer, so a condition can't use %s: put the price under a plan", name)
 		case !slices.Contains(k.c.Usage.By, name):
 			k.fault(path, "usage is not recorded by %s: add it to usage.by", name)

@@ -111,7 +111,7 @@ func (k *checker) checkPreflights(l *Listener, path string) {
 	if !l.ForwardAuth() || k.given(path+".refuse_preflights") {
 		return
 	}
-	routes := k.c.routeSet().Routes
+	routes := k.c.RouteSet().Routes
 	for i := range k.c.Routes {
 		r := &k.c.Routes[i]
 		needsCredential := r.Auth != nil && !r.Auth.Optional

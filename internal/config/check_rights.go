@@ -25,7 +25,7 @@ func (k *checker) checkRights() {
 		}
 		k.checkRouteIssuers(r, path)
 		if !r.Auth.Optional {
-			c.findCallersWithoutRights(r, path, k.fault)
+			c.FindCallersWithoutRights(r, path, k.fault)
 		}
 	}
 	k.checkCustomersHavePlans()
@@ -80,14 +80,14 @@ func (i *Issuer) sharesNamesWith(other *Issuer) bool {
 func (k *checker) checkRouteIssuers(r *Route, path string) {
 	switch {
 	case r.Auth.JWT.listsValues():
-		k.c.findUnlistedIssuers(r, path+".jwt.issuers", "claims", k.fault)
+		k.c.FindUnlistedIssuers(r, path+".jwt.issuers", "claims", k.fault)
 	case len(r.Auth.Scopes) > 0:
-		k.c.findUnlistedIssuers(r, path+".jwt.issuers", "scopes", k.fault)
+		k.c.FindUnlistedIssuers(r, path+".jwt.issuers", "scopes", k.fault)
 	}
 }
 
-// findUnlistedIssuers reports a route that takes the tokens of several providers without listing them.
-func (c *Config) findUnlistedIssuers(r *Route, path, granted string, report warnFunc) {
+// FindUnlistedIssuers reports a route that takes the tokens of several providers without listing them.
+func (c *Config) FindUnlistedIssuers(r *Route, path, granted string, report warnFunc) {
 	issuers := c.tokenIssuers()
 	areSeveral := slices.ContainsFunc(issuers, func(s Issuer) bool { return s.Issuer != issuers[0].Issuer })
 	if !areSeveral || !r.Auth.Accepts("jwt") || len(r.Auth.JWT.Issuers) > 0 {
@@ -104,8 +104,8 @@ func (t *TokenAuth) listsValues() bool {
 	return slices.ContainsFunc(t.Claims, func(c Claim) bool { return len(c.Values) > 0 })
 }
 
-// findCallersWithoutRights reports the callers that pass a route because they have no scopes, no claims or no plan at all.
-func (c *Config) findCallersWithoutRights(r *Route, path string, report warnFunc) {
+// FindCallersWithoutRights reports the callers that pass a route because they have no scopes, no claims or no plan at all.
+func (c *Config) FindCallersWithoutRights(r *Route, path string, report warnFunc) {
 	a := r.Auth
 	if unscoped := a.credentialsOtherThan("key", "jwt"); unscoped != "" && len(a.Scopes) > 0 && a.WithoutScopes == "" {
 		report(path+".scopes", "only API keys and JWTs have scopes, so clients using %s bypass the scope check on the route %s; "+
@@ -117,7 +117,7 @@ func (c *Config) findCallersWithoutRights(r *Route, path string, report warnFunc
 			"or set `without_claims: allow` if that is intended", others, r.Name)
 	}
 
-	plan := c.planWithout(r)
+	plan := c.PlanWithout(r)
 	if plan == "" {
 		return
 	}
@@ -138,8 +138,8 @@ func (a *RouteAuth) credentialsOtherThan(kinds ...string) string {
 	return strings.Join(others, " or ")
 }
 
-// planWithout returns the name of a plan that does not include a route, or "".
-func (c *Config) planWithout(r *Route) string {
+// PlanWithout returns the name of a plan that does not include a route, or "".
+func (c *Config) PlanWithout(r *Route) string {
 	if r.Auth == nil || r.Usage {
 		return ""
 	}
@@ -163,7 +163,7 @@ func (k *checker) checkCustomersHavePlans() {
 func (c *Config) WithoutPlanProblem() string {
 	var open []string
 	for i := range c.Routes {
-		if r := &c.Routes[i]; c.planWithout(r) != "" && r.Auth.DefaultPlan == "" && !r.Auth.Optional {
+		if r := &c.Routes[i]; c.PlanWithout(r) != "" && r.Auth.DefaultPlan == "" && !r.Auth.Optional {
 			open = append(open, r.Name)
 		}
 	}

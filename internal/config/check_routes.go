@@ -86,7 +86,7 @@ func (k *checker) checkTarget(r *Route, path string) {
 	}
 	switch len(ways) {
 	case 0:
-		if !k.c.hasForwardAuth() && !k.c.decides(DecideCheck) {
+		if !k.c.HasForwardAuth() && !k.c.Decides(DecideCheck) {
 			k.fault(path, "the route has no destination%s", inFile(": set `pool`, `split`, `respond` or `redirect`"))
 		}
 	case 1:

@@ -3,7 +3,6 @@ package config
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestRoutingMistakes(t *testing.T) {
@@ -26,31 +25,5 @@ func TestRoutingMistakes(t *testing.T) {
 		if faults == nil || !strings.Contains(faults.Error(), want) {
 			t.Errorf("%s: got %v, want %q", keys, faults, want)
 		}
-	}
-}
-
-func TestWarningsOfTiedRoutes(t *testing.T) {
-	const head = `
-listeners: [{name: web, address: "127.0.0.1:1"}, {name: inner, address: "127.0.0.1:2"}]
-pools: [{name: p, endpoints: [{address: "127.0.0.1:3"}]}]
-routes:
-  - {name: ops, match: {path: "/ops/*", listeners: [inner]}, pool: p, rewrite: {strip_prefix: /ops}}
-  - `
-	for route, want := range map[string]string{
-		"{name: b, match: {path: /ops/b, listeners: [inner]}, respond: {}}":        "no request reaches the route b",
-		"{name: b, match: {path: /ops/b}, respond: {}}":                            "",
-		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "",
-	} {
-		c, err := Parse("test.yaml", []byte(head+route), func(string) (string, bool) { return "", false })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := c.Warnings(time.Now()); !strings.Contains(got.Error(), want) || want == "" && got != nil {
-			t.Errorf("%s: got %v, want %q", route, got, want)
-		}
-	}
-	const want = "skip the listeners of the route ops through the route b (for example, GET /example at the listener web)"
-	if got := faultsIn(head + "{name: b, pool: p}"); !strings.Contains(got.Error(), want) {
-		t.Errorf("got %v, want %q", got, want)
 	}
 }

@@ -14,7 +14,10 @@ import (
 // includedSections are the lists that an included file may add to.
 var includedSections = []string{"routes", "pools", "policies", "plans", "customers"}
 
-var includedBody = &body{"part of the configuration", "set `routes: []` if this file is intentionally empty"}
+// EmptyIncludeRemedy says how to declare that an included file is meant to be empty.
+const EmptyIncludeRemedy = "set `routes: []` if this file is intentionally empty"
+
+var includedBody = &body{"part of the configuration", EmptyIncludeRemedy}
 
 // includeFiles appends the lists of the included files to those of root.
 func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
@@ -121,14 +124,6 @@ func (c *composer) collectSections(part *yaml.Node, added map[string][]*yaml.Nod
 			added[key.Value] = append(added[key.Value], list.Content...)
 		}
 	}
-}
-
-// emptyFileWarnings names the included files that have no value, because a failed write may have emptied them.
-func (c *Config) emptyFileWarnings() (warnings Faults) {
-	for _, file := range c.source.emptyFiles {
-		warnings = append(warnings, Fault{File: file, Line: 1, Col: 1, Message: "the file is empty: restore it, or " + includedBody.example})
-	}
-	return warnings
 }
 
 // fileOf returns the file and line of an item of a section. The file is "" if the configuration has no include.

@@ -172,13 +172,6 @@ func TestComposeMessages(t *testing.T) {
 	}
 }
 
-func TestEmptyDirectoryOrDenyFileNeedsNoWarning(t *testing.T) {
-	folder{"main.yaml": doorMain + routeA, "teams/archive/old.yaml": routeA}.expectWarning(t, "")
-	for _, text := range []string{"", "\n", "# none"} {
-		folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt']}]", "l.txt": text}.expectWarning(t, "")
-	}
-}
-
 const guardedTeam = `routes:
   - name: staff
     pool: p
@@ -323,37 +316,6 @@ func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
 	}.mustLoadWithHoles(t)
 	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoadWithHoles(t).exposedSince(before); all != nil {
 		t.Error(all)
-	}
-}
-
-func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
-	const orders = "routes: [{name: orders, match: {path: '/orders/*'}, pool: p, allow: [10.0.0.1]}]"
-	const takesSome = "skip the allow list of the route orders through the route a"
-	for keys, want := range map[string]string{
-		"match: {methods: [GET]}":       takesSome,
-		"match: {hosts: [a.test]}":      takesSome,
-		"match: {path: '/{t}/users'}":   takesSome,
-		"match: {path: /orders/public}": "",
-		"match: {methods: [OPTIONS]}":   "",
-
-		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not expanded",
-	} {
-		t.Chdir(t.TempDir())
-		files := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: a, pool: p, " + keys + "}]", "teams/b.yaml": orders}
-		var got Faults
-		if want == takesSome {
-			got = files.refusal(t)
-		} else {
-			got = files.mustLoad(t).AccessWarnings()
-		}
-		if !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
-			t.Errorf("%s: got %v, want %q", keys, got, want)
-		}
-	}
-	reads := "routes: [{name: a, pool: green, match: {path: '/orders/*', methods: [GET]}}]"
-	hidden := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": reads, "teams/b.yaml": strings.Replace(orders, "/*", "/admin", 1)}
-	if got := hidden.mustLoad(t).AccessWarnings(); len(got) > 0 {
-		t.Errorf("with a pool of its own, the warnings are %v", got)
 	}
 }
 

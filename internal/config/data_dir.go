@@ -105,17 +105,6 @@ func (c *Config) CheckDataDir() error {
 	return Faults{{File: file, Line: line, Col: at.Col, Path: dataDirKey, Message: dataDirKey + ": " + message}}
 }
 
-// warnOfSecondDataDir finds state in the working directory that the gateway ignores, because its own directory has state too.
-func (c *Config) warnOfSecondDataDir(warn warnFunc) {
-	written := c.source.relativeDataDir
-	if written == "" || !holdsState(written) || !holdsState(c.Node.DataDir) {
-		return
-	}
-	if place, former := realPath(c.Node.DataDir), realPath(written); place != former {
-		warn(dataDirKey, "weir uses the data in %s and ignores the data in %s: set data_dir to the absolute path of the right one", place, former)
-	}
-}
-
 // linkAbove returns a symlink on the way to the file's folder whose target contains place, or "". place is a real path.
 func (h dataHome) linkAbove(place string) string {
 	if !h.isFileFolder {
@@ -177,4 +166,14 @@ func realPath(path string) string {
 		return path
 	}
 	return filepath.Join(realPath(parent), name)
+}
+
+// IgnoredDataDir returns the real paths of node.data_dir and of the same relative path in the working directory.
+// Both are empty unless both directories hold state.
+func (c *Config) IgnoredDataDir() (used, ignored string) {
+	written := c.source.relativeDataDir
+	if written == "" || !holdsState(written) || !holdsState(c.Node.DataDir) {
+		return "", ""
+	}
+	return realPath(c.Node.DataDir), realPath(written)
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // layOut creates a tree in a new directory, and enters its folder work. An entry is a file, or "LINK -> TARGET".
@@ -116,8 +117,8 @@ func TestWarningOfSecondDataDir(t *testing.T) {
 	root := layOut(t, "etc/gw.yaml", "etc/data/control.db", "work/data/control.db")
 	for dir, want := range map[string]int{"/work": 1, "/etc": 0, "": 0} {
 		t.Chdir(root + dir)
-		got := 0
-		loadSource(t, Source{Name: root + "/etc/gw.yaml"}).warnOfSecondDataDir(func(string, string, ...any) { got++ })
+		all := loadSource(t, Source{Name: root + "/etc/gw.yaml"}).Warnings(time.Time{})
+		got := strings.Count(all.Error(), dataDirKey+": weir uses the data in")
 		if got != want {
 			t.Errorf("a start in %q gets %d warnings, want %d", dir, got, want)
 		}

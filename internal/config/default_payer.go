@@ -13,7 +13,7 @@ func (k *checker) defaultPayer() {
 	}
 	c.source.infersPayer = len(c.Plans) == 0 && c.identifiesCustomers() && c.canBillByCustomer()
 	if len(c.Plans) > 0 || c.source.infersPayer {
-		c.Usage.By = []string{customerDimension}
+		c.Usage.By = []string{CustomerDimension}
 	}
 }
 
@@ -36,7 +36,7 @@ func (c *Config) identifiesCustomers() bool {
 // canBillByCustomer reports whether the dimension customer is the built-in one, or else one that no client can choose and
 // that the usage store can record without further settings.
 func (c *Config) canBillByCustomer() bool {
-	i := slices.IndexFunc(c.Dimensions, func(d Dimension) bool { return d.Name == customerDimension })
+	i := slices.IndexFunc(c.Dimensions, func(d Dimension) bool { return d.Name == CustomerDimension })
 	if i < 0 {
 		return true
 	}
@@ -45,7 +45,7 @@ func (c *Config) canBillByCustomer() bool {
 	if c.Secrets().Dimension(d.Name) && !isHashed {
 		return false
 	}
-	isOverruled := !c.HasGeneratedRoutes && len(c.routesThatBelieve(d.Name)) == 0
+	isOverruled := !c.HasGeneratedRoutes && len(c.RoutesThatBelieve(d.Name)) == 0
 	for _, source := range d.Sources() {
 		switch kind, _, _ := strings.Cut(source, ":"); kind {
 		case "jwt", "cert":

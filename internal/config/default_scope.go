@@ -1,6 +1,12 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"net"
+	"slices"
+
+	"weir/internal/net/socket"
+)
 
 // This file decides which limits a cluster shares although they name no scope.
 
@@ -17,11 +23,11 @@ func (c *Config) sharesPermitsByDefault(p *Pool) bool {
 	// The default connections.max says nothing about the servers' size, so sharing it would only cost round trips.
 	isAdaptive := c.Backpressure != nil && c.Backpressure.Concurrency.Algorithm != "fixed"
 	hasLimit := !p.IsDefault("connections.max") || isAdaptive
-	return hasLimit && c.DefaultScope == "cluster" && (c.given["default_scope"] || !c.isSidecar(p))
+	return hasLimit && c.DefaultScope == "cluster" && (c.given["default_scope"] || !c.IsSidecar(p))
 }
 
-// isSidecar reports whether each gateway probably has its own server for a pool.
-func (c *Config) isSidecar(p *Pool) bool { return p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind) }
+// IsSidecar reports whether each gateway probably has its own server for a pool.
+func (c *Config) IsSidecar(p *Pool) bool { return p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind) }
 
 // NewlyShared names the limits that the cluster shares by default, and that releases before 0.10.0 kept on each gateway.
 func (c *Config) NewlyShared() (limits []string) {
@@ -48,4 +54,18 @@ func (c *Config) NewlyShared() (limits []string) {
 		}
 	}
 	return limits
+}
+
+// onLoopback reports whether p lists endpoints, and all of them are on the gateway's own machine.
+func (p *Pool) onLoopback() bool {
+	remote := slices.ContainsFunc(p.Endpoints, func(e Endpoint) bool { return !isLoopbackAddress(e.Address) })
+	return len(p.Endpoints) > 0 && !remote
+}
+
+func isLoopbackAddress(text string) bool {
+	if _, ok := socket.UnixPath(text); ok {
+		return true
+	}
+	host, _, _ := net.SplitHostPort(text)
+	return address{host: host}.isLoopback()
 }

@@ -50,12 +50,6 @@ shaping: [{name: files, routes: [a], download: 1MiB}]
 `
 )
 
-func TestUnscopedLimitsNeedNoWarning(t *testing.T) {
-	warnsNot(t, networkCluster+unscopedLimits)
-	warnsNot(t, networkCluster+unscopedLimits+"default_scope: local")
-	warnsNot(t, networkCluster+unscopedLimits+"backpressure: {concurrency: {algorithm: gradient}}")
-}
-
 func TestSidecarKeepsItsOwnPermits(t *testing.T) {
 	for file, want := range map[string]bool{
 		networkCluster: false,

@@ -27,4 +27,6 @@
 //
 // It opens no sockets and resolves no names. It reads certificates only to check them. It does not analyze routes itself:
 // plain_routes.go hands them to the packages routeset and exposure as plain values.
+//
+// Package lint finds the warnings, with the help of notes.go. Package ratelimit imports the files of envoyproxy/ratelimit.
 package config

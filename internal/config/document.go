@@ -53,19 +53,18 @@ type document struct {
 	otel   otelNotes
 	review *Review // It is nil unless the configuration was loaded for a review.
 
-	// For Warnings, by the path of the key.
+	// For warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline
 	emptyGuards map[string]string // the warning for each of them
 	omissions   map[string]string // the warning for each section that lacks a key
 	weakHashes  map[string]string // the warning about each password file that has some
 
 	// Each status asks for the warnings, and these are costly to find.
-	routesOnce       sync.Once
-	routes           *routeset.Set
-	exposuresOnce    sync.Once
-	exposures        []exposure.Exposure
-	hiddenRoutesOnce sync.Once
-	hiddenRoutes     Faults
+	routesOnce    sync.Once
+	routes        *routeset.Set
+	exposuresOnce sync.Once
+	exposures     []exposure.Exposure
+	warnings      WarningCache
 }
 
 // override is a value from a flag or a variable.

@@ -111,25 +111,6 @@ func TestProtectedHostBesideManyRoutes(t *testing.T) {
 	}
 }
 
-func TestUncoveredHosts(t *testing.T) {
-	secure, plain, redirecting := Listener{Name: "s", TLS: true}, Listener{Name: "p"}, Listener{Name: "r", RedirectHTTPS: true}
-	expect := func(want int, match Match, listeners ...Listener) {
-		t.Helper()
-		c := Config{Listeners: listeners, Routes: []Route{{Match: match}}}
-		c.TLS.ACME = ACME{Enabled: true, Domains: []string{"*.b.test"}}
-		if got := c.UncoveredHostWarnings([]string{"a.test"}); len(got) != want {
-			t.Errorf("got %q, want %d warnings", got, want)
-		}
-	}
-	uncovered := []string{"b.test", "x.y.b.test", "*.a.test"}
-	expect(0, Match{Hosts: []string{"A.test", "x.b.test", "*.b.test", "*.test", "[::1]"}}, secure)
-	expect(3, Match{Hosts: uncovered}, secure)
-	expect(0, Match{Hosts: uncovered}, secure, plain)
-	expect(3, Match{Hosts: uncovered}, secure, plain, redirecting)
-	expect(3, Match{Hosts: uncovered, Listeners: []string{"s"}}, secure, plain)
-	expect(0, Match{Hosts: uncovered, Path: "/.well-known/acme-challenge/*"}, secure, redirecting)
-}
-
 func TestChallengesDoNotSkipClientCertificates(t *testing.T) {
 	var c Config
 	c.TLS.ClientAuth.Mode = "require"
@@ -341,19 +322,5 @@ func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
 	_, suspect := folder{"teams/a.yaml": "-"}.mustLoad(t).exposedSince(before)
 	if !strings.Contains(suspect.Error(), "removed route i1000 (for example, GET /v2/i1000/ops/example") {
 		t.Errorf("got %v", suspect)
-	}
-}
-
-func TestConditionThatNamesNoRouteOrPlan(t *testing.T) {
-	t.Chdir(t.TempDir())
-	for policy, want := range map[string]string{
-		`when: 'route == "a" && plan in ["free", ""]'`:   "",
-		`when: 'route == "old"'`:                         `compares route with "old", but there is no such route`,
-		`overrides: [{when: 'plan != "old"', limit: 1}]`: `compares plan with "old", but there is no such plan`,
-	} {
-		c := folder{"main.yaml": doorMain + "plans: [{name: free}]", "teams/a.yaml": routeA + "policies: [{name: few, limit: 5, " + policy + "}]"}.mustLoad(t)
-		if got := c.collectWarnings(c.warnOfUnknownNames); !strings.Contains(got.Error(), want) || len(got) != min(len(want), 1) {
-			t.Errorf("%s: got %v", policy, got)
-		}
 	}
 }

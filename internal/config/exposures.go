@@ -43,7 +43,7 @@ func (c *Config) exposedByLostFiles(previous *Config) []Exposure {
 
 // ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
 func (c *Config) ProtectedFiles() (files []string) {
-	routes := c.routeSet()
+	routes := c.RouteSet()
 	for i := range c.Routes {
 		if file := c.routeFile(i); file != "" && file != c.source.name && routes.ClosesItsPaths(&routes.Routes[i]) {
 			if relative, err := filepath.Rel(filepath.Dir(c.source.name), file); err == nil {
@@ -115,8 +115,8 @@ func (e *edit) addRoute(i int, message, detail string, mayBeVanished bool) {
 
 func (e *edit) findInRoutes() {
 	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now))
-	previous := e.was.routeSet().ByName()
-	current := e.now.routeSet().Routes
+	previous := e.was.RouteSet().ByName()
+	current := e.now.RouteSet().Routes
 	for _, x := range found {
 		// A message has only one example request, and accepting it must not accept a wider route too.
 		match := exposure.MatchKey(&current[x.Route].Match)
@@ -155,7 +155,7 @@ func (e *edit) findInListeners() {
 
 // findInPools reports the pools whose permits the gateways no longer share.
 func (e *edit) findInPools() {
-	current := e.now.poolIndexes()
+	current := e.now.PoolIndexes()
 	for i := range e.was.Pools {
 		was := &e.was.Pools[i]
 		if j, exists := current[was.Name]; exists && e.was.SharesPermits(was) && !e.now.SharesPermits(&e.now.Pools[j]) {

@@ -119,7 +119,7 @@ type keptRoute struct{ was, now *Route }
 
 func (e *edit) keptRoutes() map[string]keptRoute {
 	kept := map[string]keptRoute{}
-	routes := e.now.routeSet()
+	routes := e.now.RouteSet()
 	current := routes.ByName()
 	for i := range e.was.Routes {
 		if j, exists := current[e.was.Routes[i].Name]; exists && !routes.Routes[j].TurnsAway() {

@@ -75,7 +75,7 @@ func (c *Config) With(extras []Extra, without ...string) (*Config, error) {
 		return nil, all
 	}
 	for i := first; i < len(out.Policies); i++ {
-		out.Policies[i].literalWarnings = c.warningsOfLiterals(&out.Policies[i])
+		out.Policies[i].warnings = &WarningCache{}
 	}
 	return &out, nil
 }

@@ -26,5 +26,5 @@ func (f *ForeignFile) Addf(p yamltree.Place, path, format string, args ...any) {
 	f.faults.add(p, path, format, args...)
 }
 
-// Messages returns what was recorded, in that order.
+// Messages returns the messages in the order in which they were recorded.
 func (f *ForeignFile) Messages() Faults { return f.faults.list }

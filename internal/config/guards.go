@@ -38,7 +38,7 @@ func (g emptyGuard) message() string {
 	return "is empty, so " + g.opens + ": set a value, or remove the key if that is intended"
 }
 
-// checkGuards refuses the empty guards, or notes them for [Config.Warnings].
+// checkGuards refuses the empty guards, or notes them for [Config.Notes].
 func (k *checker) checkGuards() {
 	lastGuarded := -1
 	for i := range k.c.Routes {
@@ -114,7 +114,7 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 	}
 	// An empty condition that is spelled out means "any". That matters if the route then takes requests from a guarded one.
 	widens := route != nil && !route.OnlyRefuses() && (!g.written || index < lastGuarded)
-	decides := c.hasForwardAuth() || c.decides(DecideCheck) && !g.written
+	decides := c.HasForwardAuth() || c.Decides(DecideCheck) && !g.written
 
 	switch owner := g.owner.(type) {
 	case *Config:
@@ -130,7 +130,7 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 		}
 		return g.key != "secret" || owner.JWKSURL+owner.JWKSFile == ""
 	case *JWT:
-		return owner.hasKeys() && (g.key != "audience" || !owner.AnyAudience)
+		return owner.HasKeys() && (g.key != "audience" || !owner.AnyAudience)
 	case *Route:
 		return (g.key != "match" || widens) && (g.key != "respond" || decides && owner.Pool == "")
 	case *Match:

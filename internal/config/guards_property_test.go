@@ -28,6 +28,7 @@ import (
 
 	"weir/gateway"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/telemetry"
 	"weir/tls"
 )
@@ -288,7 +289,7 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := time.Now()
-	if warnings := c.Warnings(now); len(warnings) > 0 {
+	if warnings := lint.Warnings(c, now); len(warnings) > 0 {
 		t.Fatal(warnings)
 	}
 	allowed, refused := probes()
@@ -309,7 +310,7 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 		for _, empty := range spellings {
 			*value = *parseNode(empty)
 			c, err := load()
-			if err != nil || len(c.Warnings(now)) > 0 {
+			if err != nil || len(lint.Warnings(c, now)) > 0 {
 				continue
 			}
 			judged++

@@ -13,7 +13,7 @@ import (
 
 // Bounds on policies.
 const (
-	maxDepth    = 8                // ancestors of a policy
+	MaxDepth    = 8                // ancestors of a policy
 	maxAlways   = 32               // policies without a condition that one request is charged for
 	maxVariants = 4096             // limits that a policy may have by its overrides and those of its ancestors
 	minPart     = time.Millisecond // of a sliding window
@@ -240,8 +240,8 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 		}
 	}
 	p.hasDefaultScope = parent.hasDefaultScope && !t.has("scope")
-	if p.Depth = parent.Depth + 1; p.Depth > maxDepth {
+	if p.Depth = parent.Depth + 1; p.Depth > MaxDepth {
 		t.broken = true
-		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, maxDepth)
+		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, MaxDepth)
 	}
 }

@@ -66,7 +66,7 @@ func (k *keeper) choose() loaded {
 	if len(k.kept) == 0 {
 		return k.onDisk
 	}
-	routes := k.active.routeSet()
+	routes := k.active.RouteSet()
 	for i := range routes.Routes {
 		if routes.ClosesItsPaths(&routes.Routes[i]) {
 			k.protected[k.active.routeFile(i)] = true
@@ -153,8 +153,8 @@ func (k *keeper) load(kept []string) loaded {
 // exposedBy returns a message for each lost file that has a route which c exposes.
 func (k *keeper) exposedBy(c *Config) map[string]string {
 	exposed := map[string]string{}
-	previous := k.active.routeSet().ByName()
-	current := c.routeSet().ByName()
+	previous := k.active.RouteSet().ByName()
+	current := c.RouteSet().ByName()
 	for _, x := range c.exposedByLostFiles(k.active) {
 		if x.Name == "" { // The comparison is incomplete, so any protected route that is gone may be exposed.
 			for name, i := range previous {

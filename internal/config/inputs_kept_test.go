@@ -149,13 +149,3 @@ func TestLoadKeepingSortsOutManyFiles(t *testing.T) {
 		t.Errorf("%d files are kept, and %d are protected, want %d of both", len(c.KeptFiles()), len(got), each)
 	}
 }
-
-func TestEmptyIncludedFileLoadsWithAWarning(t *testing.T) {
-	for text, warns := range map[string]bool{"": true, "# routes\n": true, "routes: []": false} {
-		t.Chdir(t.TempDir())
-		got := folder{"main.yaml": doorMain, "teams/a.yaml": routeA, "teams/b.yaml": text}.mustLoad(t).emptyFileWarnings()
-		if strings.HasPrefix(got.Error(), "teams/b.yaml:1:1: the file is empty") != warns {
-			t.Errorf("%q: got the warnings %q, want one: %t", text, got, warns)
-		}
-	}
-}

@@ -60,7 +60,7 @@ type hints struct{ compared int }
 
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
 func (h *hints) undefined(what, name string, known []string) phrase {
-	if what == "dimension" && slices.Contains(callerDimensions, name) {
+	if what == "dimension" && slices.Contains(CallerDimensions, name) {
 		return phrase{
 			always:   fmt.Sprintf("the dimension %s comes from authentication, but no route has `auth`", quote(name)),
 			fileOnly: "; add `auth: {require: [key]}` to a route, or define the dimension in the dimensions section",
@@ -236,3 +236,13 @@ func (k *known) setRoutes(routes []Route) {
 
 // brokenExpression begins the message about an expression that does not compile.
 const brokenExpression = "the expression "
+
+// UndefinedAmong returns a function that says that a name is not one of the known ones, and suggests a similar one.
+// what is pool, route, dimension or policy.
+func UndefinedAmong(what string, known []string) func(name string) string {
+	var h hints
+	return func(name string) string { return h.undefined(what, name, known).String() }
+}
+
+// ExprEnv returns the environment in which the file's expressions compile. It may be nil.
+func (c *Config) ExprEnv() *expr.Env { return c.known.exprs.env }

@@ -88,7 +88,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		c.imply(d)
 	}
 	for _, p := range policies {
-		for _, name := range p.needs() {
+		for _, name := range p.Needs() {
 			c.imply(Dimension{Name: name})
 		}
 		if len(c.Routes) == 0 { // a log may name the routes

@@ -36,8 +36,8 @@ func (t *TLS) ClientAuthOf(l *Listener) ClientAuth {
 
 func (a ClientAuth) requires() bool { return a.Mode == "require" }
 
-// verifies reports whether a client's certificate can become its identity.
-func (a ClientAuth) verifies() bool {
+// Verifies reports whether a client's certificate can become its identity.
+func (a ClientAuth) Verifies() bool {
 	return a.Mode != "none" && (a.Mode != "unverified" || a.CA != "")
 }
 
@@ -86,7 +86,7 @@ func (k *checker) checkListenerTLS(l *Listener, path string) {
 
 func (k *checker) checkClientAuth(a ClientAuth, path string) {
 	k.checkRoots(path+".ca", a.CA)
-	if a.verifies() && a.CA == "" {
+	if a.Verifies() && a.CA == "" {
 		k.fault(path+".ca", "is missing; `mode: %s` requires a PEM file with the CAs that sign client certificates", a.Mode)
 	}
 }
@@ -146,4 +146,27 @@ func (k *checker) checkHostCertificates(all []Certificate, path string, usable m
 		k.checkPairFiles(TLSFile{Key: at + ".cert", Source: pemfile.Source{Cert: c.Cert, Key: c.Key}}, at+".key")
 		usable[c] = len(k.c.source.tlsFiles) > before
 	}
+}
+
+// NeededTLSListeners returns a route's TLS listeners if its clients are redirected to them, or have no other way in.
+func (c *Config) NeededTLSListeners(r *Route) (all []*Listener) {
+	if r.OnlyRefuses() || r.isForChallenges() {
+		return nil
+	}
+	var isRedirected, hasOtherWay bool
+	for i := range c.Listeners {
+		switch l := &c.Listeners[i]; {
+		case len(r.Match.Listeners) > 0 && !slices.Contains(r.Match.Listeners, l.Name), l.Decide == DecideRLS:
+		case c.onlyRedirects(l):
+			isRedirected = true
+		case l.TLS && l.Decide == "" && !c.mayBeBehindProxy(l):
+			all = append(all, l)
+		default:
+			hasOtherWay = true
+		}
+	}
+	if hasOtherWay && !isRedirected {
+		return nil
+	}
+	return all
 }

@@ -9,21 +9,6 @@ import (
 
 const hostCertificates = "certificates: [{cert: testdata/pki/a.pem, key: testdata/pki/a.key}]"
 
-func TestRouteHostsNeedAVirtualHost(t *testing.T) {
-	got := warned(t, `
-listeners:
-  - name: web
-    address: ":8443"
-    tls: true
-    virtual_hosts: [{host: shop.a.test, `+hostCertificates+`}, {host: "*.b.test", `+hostCertificates+`}]
-routes: [{name: all, match: {hosts: [shop.a.test, "*.a.test", x.y.b.test, "*.x.b.test", c.test]}, respond: {body: ok}}]
-`, time.Now())
-	const want = "covers the host c.test of the route all, so TLS handshakes for that host fail: add the host to the virtual_hosts of the listener web"
-	if strings.Count(got, "no certificate covers") != 1 || !strings.Contains(got, want) {
-		t.Errorf("the warnings are %s", got)
-	}
-}
-
 func TestVirtualHostsReadASharedFileOnce(t *testing.T) {
 	text := "listeners:\n- name: web\n  address: ':8443'\n  tls: true\n  virtual_hosts:\n"
 	for i := range 300 {

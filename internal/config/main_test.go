@@ -1,13 +1,5 @@
 package config
 
-import (
-	"testing"
-
-	"go.uber.org/goleak"
-)
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
 // parseFile parses the file at path, without overrides.
 func parseFile(path string, env func(string) (string, bool)) (*Config, error) {
 	data, problem := readBounded(path, maxFile)

@@ -16,8 +16,8 @@ import (
 
 // This file turns a configuration into the plain values that the packages routeset and exposure take.
 
-// routeSet returns c's routes, listeners and pools. Stored changes don't affect them, so copies of c share the result.
-func (c *Config) routeSet() *routeset.Set {
+// RouteSet returns c's routes, listeners and pools. Stored changes don't affect them, so copies of c share the result.
+func (c *Config) RouteSet() *routeset.Set {
 	if c.source == nil { // It was not loaded from a text.
 		return c.newRouteSet()
 	}
@@ -52,7 +52,7 @@ func (c *Config) forExposures() *exposure.Config {
 	}
 	isActive := func(p *Policy) bool { return p.Mode != "off" && !p.api }
 	return &exposure.Config{
-		Set:          c.routeSet(),
+		Set:          c.RouteSet(),
 		Limits:       c.limitsByRoute(isActive),
 		PolicyKinds:  kinds,
 		PathPrefixes: func(when string) []string { return expr.PathPrefixes(c.known.exprs.env, when) },
@@ -60,7 +60,7 @@ func (c *Config) forExposures() *exposure.Config {
 }
 
 // kind returns a text that is equal for policies which count the same thing, under the same condition and in the same mode.
-func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.needs(), p.When, p.Mode) }
+func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.Needs(), p.When, p.Mode) }
 
 // policyLimit begins the text of a policy in [routeset.Limits].
 const policyLimit = "policy "
@@ -220,4 +220,16 @@ func (p *Pool) servers() (all []string) {
 		all = append(all, "srv "+strings.ToLower(strings.TrimSuffix(srv.Name, ".")))
 	}
 	return all
+}
+
+// SkippedLimits returns the requests that skip a limit of the file. Copies of c share the result.
+func (c *Config) SkippedLimits() []exposure.Exposure {
+	c.source.exposuresOnce.Do(func() { c.source.exposures = exposure.SkippedLimits(c.forExposures()) })
+	return c.source.exposures
+}
+
+// EndpointPattern returns a pattern for the paths that the route's endpoints receive.
+func (r *Route) EndpointPattern() string {
+	plain := r.plain()
+	return plain.EndpointPattern()
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// customerDimension is the default of usage.by.
-const customerDimension = "customer"
+// CustomerDimension is the default of usage.by.
+const CustomerDimension = "customer"
 
 // FeeMeasure is the Measure of the price that stands for a plan's fee.
 const FeeMeasure = "days"
@@ -19,7 +19,7 @@ func (c *Config) BillsPlans() bool {
 // InvoiceBy returns the dimensions that say who gets an invoice. With plans that cost something, a customer gets only one.
 func (c *Config) InvoiceBy() []string {
 	if c.BillsPlans() {
-		return []string{customerDimension}
+		return []string{CustomerDimension}
 	}
 	return c.Usage.By
 }
@@ -58,7 +58,7 @@ func (p *Plan) feeAsPrice() Price {
 
 // checkPlanPrices checks the fees and prices of the plans.
 func (k *checker) checkPlanPrices() {
-	if k.c.BillsPlans() && !slices.Contains(k.c.Usage.By, customerDimension) {
+	if k.c.BillsPlans() && !slices.Contains(k.c.Usage.By, CustomerDimension) {
 		k.fault("usage.by", "plans with a fee or prices are billed per customer: add `customer` to usage.by, or remove usage.by")
 	}
 	for i := range k.c.Plans {
@@ -100,23 +100,5 @@ func (k *checker) checkDay(path, text string) {
 	t := k.checkHour(path, text)
 	if !t.IsZero() && t.Add(-1).Day() == t.Day() {
 		k.fault(path, "fees are charged by the day in usage.timezone: use %s", t.Format("2006-01-02"))
-	}
-}
-
-// warnOfShiftedQuotas finds customers' monthly quotas that begin at another time than their invoices.
-func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)) {
-	if !c.BillsPlans() {
-		return
-	}
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, customerDimension)
-		if !monthly || p.api || p.Timezone == c.Usage.Timezone {
-			continue
-		}
-		path := fmt.Sprintf("policies[%d].timezone", i)
-		if _, isChosen := c.source.locate(path); !isChosen {
-			warn(path, "the quota uses the time zone %s, but invoices use %s; set `timezone: %[2]s`", p.Timezone, c.Usage.Timezone)
-		}
 	}
 }

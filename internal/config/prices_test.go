@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestPriceFaults(t *testing.T) {
@@ -31,31 +30,6 @@ func TestPriceFaults(t *testing.T) {
 			"usage: {by: [ip], hash: [ip]}\nroutes: [{name: r, usage: true}]\nprices: [{name: p, currency: EUR, "+terms+"}]"), noEnv)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", terms, err, want)
-		}
-	}
-}
-
-func TestPoliciesThatChangeBillsAreWarnedOf(t *testing.T) {
-	for _, c := range []struct{ usage, policy, price, want string }{
-		{"", "cost: 50", "", "the highest cost"},
-		{"", "cost: 50, mode: off", "", "its cost is not billed"},
-		{"", "cost: 50", "measure: requests", ""},
-		{"", "mode: off", "", ""},
-		{"units: plan", "cost: 50", "", ""},
-		{"units: guard", "mode: off", "", "are not billed"},
-		{"units: guard", "mode: shadow", "", ""},
-		{"", "mode: off", "policy: guard", "are not billed"},
-		{"", "", "policy: plan, former_policies: [guard]", "billed twice"},
-	} {
-		conf, err := Parse("f", fmt.Appendf(nil, "listeners: [{name: w, address: ':8000'}]\nusage: {%s}\n"+
-			"routes: [{name: r, respond: {body: ok}}]\npolicies: [{name: plan, limit: 99}, {name: guard, limit: 99, %s}]\n"+
-			"prices: [{name: p, currency: EUR, price: 1, %s}]", c.usage, c.policy, c.price), noEnv)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := conf.Warnings(time.Now())
-		if (len(got) == 0) != (c.want == "") || !strings.Contains(fmt.Sprint(got), c.want) {
-			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

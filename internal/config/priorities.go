@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -12,17 +11,4 @@ func (p *Priority) IsFromGateway() bool { return strings.EqualFold(p.From, "head
 // MayHaveLatencyTarget reports whether a request on r can have a latency target, from the route or from a plan.
 func (c *Config) MayHaveLatencyTarget(r *Route) bool {
 	return r.LatencyTarget > 0 || slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.LatencyTarget > 0 })
-}
-
-// warnOfPriorities finds routes that take their priority from another weir, but trust none.
-func (c *Config) warnOfPriorities(warn warnFunc) {
-	if len(c.TrustedProxies) > 0 {
-		return
-	}
-	for i := range c.Routes {
-		if c.Routes[i].Priority.IsFromGateway() {
-			warn(fmt.Sprintf("routes[%d].priority.from", i),
-				"Weir-Priority is accepted only from trusted proxies; add `trusted_proxies: [the CIDR of your first tier]`")
-		}
-	}
 }

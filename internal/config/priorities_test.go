@@ -1,7 +1,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
@@ -37,14 +36,5 @@ func TestCriticalWait(t *testing.T) {
 	c, err := parsePriorities(t, "", "").WithBackpressure([]byte(`{"queue": {"max_wait": "1s"}}`))
 	if err != nil || c.CriticalWait(&c.Pools[0]) != 0 {
 		t.Errorf("a max_wait from the API does not hold for critical requests: %v", err)
-	}
-}
-
-func TestPriorityFromAGatewayNeedsTrust(t *testing.T) {
-	for rest, want := range map[string]bool{"": true, "trusted_proxies: [10.0.0.0/24]": false} {
-		warnings := parsePriorities(t, "", rest).Warnings(time.Now()).Error()
-		if strings.Contains(warnings, "Weir-Priority is accepted only") != want {
-			t.Errorf("with %q, the warnings are: %s", rest, warnings)
-		}
 	}
 }

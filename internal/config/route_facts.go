@@ -25,11 +25,11 @@ func (r *Route) EndpointRule(rule route.Rule) (_ route.Rule, isKnown bool) {
 // Applications finds the pools that run the same application, because they share a split, or because a canary route sends some of a
 // later route's requests to one of them. It maps each such pool to one pool of its group. Other pools are not in the map.
 // The caller must not change the result.
-func (c *Config) Applications() map[string]string { return c.routeSet().Applications() }
+func (c *Config) Applications() map[string]string { return c.RouteSet().Applications() }
 
 // ServersByRoute returns texts for each route's pools and servers. Routes that share a text may reach the same application.
 // The caller must not change the result.
-func (c *Config) ServersByRoute() [][]string { return c.routeSet().Servers() }
+func (c *Config) ServersByRoute() [][]string { return c.RouteSet().Servers() }
 
 // EndpointPaths compares the routes of a configuration by the paths that their endpoints get. It belongs to one goroutine.
 type EndpointPaths struct{ paths *routeset.EndpointPaths }
@@ -37,7 +37,7 @@ type EndpointPaths struct{ paths *routeset.EndpointPaths }
 // EndpointPaths returns the comparison for c.
 func (c *Config) EndpointPaths() *EndpointPaths {
 	everyPolicy := func(*Policy) bool { return true }
-	return &EndpointPaths{paths: c.routeSet().EndpointPaths(c.limitsByRoute(everyPolicy))}
+	return &EndpointPaths{paths: c.RouteSet().EndpointPaths(c.limitsByRoute(everyPolicy))}
 }
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -233,5 +234,16 @@ func TestParseRatio(t *testing.T) {
 	}
 	if got, _ := parseRatio("-0"); math.Signbit(float64(got)) {
 		t.Error("-0 stays")
+	}
+}
+
+func TestBitsAreNotTakenForBytes(t *testing.T) {
+	for text, want := range map[string]string{
+		"100Mbit": "use 12MiB", "100Mb": "use 12MiB", "100 Mbps": "use 12MiB", "1Gbit/s": "use 119MiB", "512kbit": "use 63KiB",
+		"100MB/s": "use 100MiB", "100mb": "use 100MiB", "5min": "the units are",
+	} {
+		if _, got := parseSize(text); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
 	}
 }

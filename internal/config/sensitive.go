@@ -28,7 +28,7 @@ func (c *Config) HoldsSecret(text []byte) bool {
 		return !slices.Contains([]string{"", "null"}, strings.TrimSpace(string(text)))
 	}
 	creds := c.Secrets()
-	creds.dimensions = append(creds.dimensions, keyDimension)
+	creds.dimensions = append(creds.dimensions, KeyDimension)
 	for line := range strings.Lines(string(text)) {
 		if _, comment, _ := strings.Cut(line, "#"); creds.comparedIn(comment) {
 			return true

@@ -3,14 +3,11 @@ package config
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
-
-	"weir/internal/base/printable"
 )
 
-// usualTimeout is the default of a route's timeout.
-var usualTimeout = layoutOf(reflect.TypeFor[Route]()).defaults.Interface().(Route).Timeout
+// UsualTimeout is the default of a route's timeout.
+var UsualTimeout = layoutOf(reflect.TypeFor[Route]()).defaults.Interface().(Route).Timeout
 
 // longer returns the longer of two timeouts, where 0 is unlimited.
 func longer(a, b time.Duration) time.Duration {
@@ -20,11 +17,11 @@ func longer(a, b time.Duration) time.Duration {
 	return max(a, b)
 }
 
-// shorter reports whether timeout a ends before b, where 0 is unlimited.
-func shorter(a, b time.Duration) bool { return longer(a, b) != a }
+// Shorter reports whether timeout a ends before b, where 0 is unlimited.
+func Shorter(a, b time.Duration) bool { return longer(a, b) != a }
 
-// answeringPools returns the indexes of the pools whose responses r may send to its clients.
-func (r *Route) answeringPools(byName map[string]int) (pools []int) {
+// AnsweringPools returns the indexes of the pools whose responses r may send to its clients.
+func (r *Route) AnsweringPools(byName map[string]int) (pools []int) {
 	names := []string{r.Pool, r.Fallback.Pool}
 	for _, part := range r.Split {
 		names = append(names, part.Pool)
@@ -37,7 +34,8 @@ func (r *Route) answeringPools(byName map[string]int) (pools []int) {
 	return pools
 }
 
-func (c *Config) poolIndexes() map[string]int {
+// PoolIndexes returns the index of each pool by its name.
+func (c *Config) PoolIndexes() map[string]int {
 	byName := make(map[string]int, len(c.Pools))
 	for i := range c.Pools {
 		byName[c.Pools[i].Name] = i
@@ -49,16 +47,16 @@ func (c *Config) poolIndexes() map[string]int {
 // file gives.
 func (k *checker) stretchTimeouts() {
 	c := k.c
-	byName := c.poolIndexes()
+	byName := c.PoolIndexes()
 
 	// A pool's defaults follow the longest timeout among its routes.
 	hasSlowRoute := make([]bool, len(c.Pools))
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		if r.AttemptTimeout != nil || !shorter(usualTimeout, r.Timeout) {
+		if r.AttemptTimeout != nil || !Shorter(UsualTimeout, r.Timeout) {
 			continue
 		}
-		for _, p := range r.answeringPools(byName) {
+		for _, p := range r.AnsweringPools(byName) {
 			hasSlowRoute[p] = true
 			t := &c.Pools[p].Timeout
 			if !k.given(fmt.Sprintf("pools[%d].timeout.response_header", p)) {
@@ -78,13 +76,13 @@ func (k *checker) stretchTimeouts() {
 			}
 			continue
 		}
-		for _, p := range r.answeringPools(byName) {
+		for _, p := range r.AnsweringPools(byName) {
 			need := c.headTime(&c.Pools[p])
-			if !hasSlowRoute[p] && shorter(r.Timeout, need) && !k.given(fmt.Sprintf("routes[%d].timeout", i)) {
+			if !hasSlowRoute[p] && Shorter(r.Timeout, need) && !k.given(fmt.Sprintf("routes[%d].timeout", i)) {
 				r.Timeout = need
 			}
 		}
-		for _, p := range r.answeringPools(byName) {
+		for _, p := range r.AnsweringPools(byName) {
 			if t := &c.Pools[p].Timeout; t.Idle < r.Timeout && !k.given(fmt.Sprintf("pools[%d].timeout.idle", p)) {
 				t.Idle = r.Timeout // a route without a timeout still notices a stalled response
 			}
@@ -107,47 +105,11 @@ func (r *Route) IdleTimeout(p *Pool) time.Duration {
 // headTime returns the route timeout that lets a request use p's timeouts in full. The wait for a seat or a connection is
 // added only if it could take all the time.
 func (c *Config) headTime(p *Pool) time.Duration {
-	head := longer(p.Timeout.ResponseHeader, usualTimeout)
+	head := longer(p.Timeout.ResponseHeader, UsualTimeout)
 	_, wait := c.Queue(p)
 	wait = max(wait, p.Connections.DialTimeout)
 	if head != 0 && wait >= head {
 		return wait + head
 	}
 	return head
-}
-
-// warnOfTimeouts finds long timeouts of routes that a pool's own timeout ends earlier.
-func (c *Config) warnOfTimeouts(warn func(path, format string, args ...any)) {
-	byName := c.poolIndexes()
-	for i := range c.Routes {
-		r := &c.Routes[i]
-		if r.Timeout <= usualTimeout {
-			continue
-		}
-		path := fmt.Sprintf("routes[%d].timeout", i)
-		if _, given := c.source.locate(path); !given {
-			continue
-		}
-		for _, index := range r.answeringPools(byName) {
-			p := &c.Pools[index]
-			key, limit := "response_header", p.Timeout.ResponseHeader
-			if r.AttemptTimeout != nil { // The route has chosen that limit itself.
-				limit = 0
-			}
-			if shorter(p.Timeout.Total, limit) {
-				key, limit = "total", p.Timeout.Total
-			}
-			_, wait := c.Queue(p)
-			retryOn := p.Retry.On
-			if r.Retry != nil && r.Retry.On != nil {
-				retryOn = *r.Retry.On
-			}
-			triesAgain := slices.Contains(retryOn, "timeout") || r.Fallback.Pool != ""
-			if limit != 0 && limit+wait < r.Timeout && !triesAgain {
-				warn(path, "requests time out after %s because of timeout.%s in pool %s: increase or remove that timeout",
-					printable.ExactDuration(limit), key, p.Name)
-				break
-			}
-		}
-	}
 }

@@ -96,3 +96,6 @@ func (k *checker) checkPairFiles(f TLSFile, keyPath string) {
 		k.checkTLSFile(f)
 	}
 }
+
+// IsServed reports whether the file is in tls.certificates.
+func (f TLSFile) IsServed() bool { return f.served }

@@ -63,15 +63,5 @@ func (c *Config) findTokenPrices() *tokenPrices {
 	return found
 }
 
-// warnOfTokenPrices finds token prices that bill nothing.
-func (c *Config) warnOfTokenPrices(warn warnFunc) {
-	warnOfList := func(list string, prices []Price) {
-		if i := slices.IndexFunc(prices, func(p Price) bool { return p.CountsTokens() }); i >= 0 && len(c.known.modelRoutes) == 0 {
-			warn(fmt.Sprintf("%s[%d].measure", list, i), "tokens are counted only on routes with `api`, so this price bills nothing: set `api` on the route")
-		}
-	}
-	warnOfList("prices", c.Prices)
-	for i := range c.Plans {
-		warnOfList(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
-	}
-}
+// ChargesMoney reports whether the units of one of c's policies come from token prices. Invoices never bill such units.
+func ChargesMoney(c *Config, p *Policy) bool { return c.known != nil && c.known.exprs.chargesMoney(p) }

@@ -44,29 +44,3 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 		}
 	}
 }
-
-func TestStoredCreditWarnsOfDoubleBilling(t *testing.T) {
-	const file = `
-listeners: [{name: web, address: "127.0.0.1:8000"}]
-pools: [{name: models, endpoints: [{address: "127.0.0.1:9000"}]}]
-routes: [{name: models, pool: models, api: openai, auth: {require: [key]}}]
-prices: [{name: in, measure: input_tokens, currency: EUR, price: 1}]`
-	const credit = "{name: credit, dimensions: [customer], algorithm: quota, window: never, limit: 5, settle: response.price, %s}"
-	base, err := Parse("f", []byte(file), noEnv)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for keys, want := range map[string]bool{"": true, "prepaid: true": false, "prepaid: false": false} {
-		conf, err := base.With([]Extra{{Name: "credit", Text: fmt.Appendf(nil, credit, keys)}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, text := range conf.PolicyBillingWarnings() {
-			got += text
-		}
-		if strings.Contains(got, "invoices also bill") != want {
-			t.Errorf("with %q, the warnings are %q", keys, got)
-		}
-	}
-}

@@ -146,7 +146,7 @@ const topLevelIssuer = "jwt"
 // tokenIssuers returns auth.issuers, and then the top-level jwt section if it has keys. Of that, only the names are filled in.
 func (c *Config) tokenIssuers() []Issuer {
 	all := c.AuthSettings().Issuers
-	if c.JWT.hasKeys() {
+	if c.JWT.HasKeys() {
 		all = append(slices.Clip(all), Issuer{Name: topLevelIssuer, Issuer: c.JWT.Issuer})
 	}
 	return all
@@ -165,10 +165,10 @@ func (c *Config) AcceptsIssuer(a *RouteAuth, name string) bool {
 }
 
 // HasTokenKeys reports whether the top-level jwt section can verify tokens.
-func (c *Config) HasTokenKeys() bool { return c.JWT.hasKeys() }
+func (c *Config) HasTokenKeys() bool { return c.JWT.HasKeys() }
 
-// callerDimensions describe a proven caller. A file that defines one of these names keeps its own meaning of it.
-var callerDimensions = []string{"customer", "plan", "key_id"}
+// CallerDimensions describe a proven caller. A file that defines one of these names keeps its own meaning of it.
+var CallerDimensions = []string{"customer", "plan", "key_id"}
 
 // CallerDimensions returns the built-in dimensions that c has besides [BuiltinDimensions]. There are none without plans, customers
 // or a route with auth.
@@ -177,7 +177,7 @@ func (c *Config) CallerDimensions() []string {
 	if !hasAuth && len(c.Plans) == 0 && len(c.Customers) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(callerDimensions), func(name string) bool {
+	return slices.DeleteFunc(slices.Clone(CallerDimensions), func(name string) bool {
 		return slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Name == name })
 	})
 }

@@ -63,7 +63,7 @@ type Policy struct {
 
 	byDescriptor bool
 
-	literalWarnings []string // of a policy from the API, kept because finding them parses its expressions
+	warnings *WarningCache // set for a policy from the API, because finding its warnings parses its expressions
 }
 
 // Override is a different limit for requests that meet When.
@@ -119,8 +119,8 @@ func (p *Policy) Counts() bool {
 	return false
 }
 
-// needs returns the dimensions that a request must have for the policy to apply.
-func (p *Policy) needs() []string {
+// Needs returns the dimensions that a request must have for the policy to apply.
+func (p *Policy) Needs() []string {
 	if p.Distinct == "" {
 		return p.Dimensions
 	}
@@ -150,6 +150,12 @@ func (p *Policy) Warning() (Fault, bool) {
 	}
 	return Fault{File: "policy " + p.Name, Path: "scope", Message: "scope: " + p.warning}, true
 }
+
+// ScopeWarning returns the message of [Policy.Warning] without its key, or "".
+func (p *Policy) ScopeWarning() string { return p.warning }
+
+// StatesPrepaid reports whether the policy's text has the key prepaid, whether true or false.
+func (p *Policy) StatesPrepaid() bool { return p.statesPrepaid }
 
 // Same reports whether p and q are copies of one checked policy, which implies the same file and the same ancestors.
 func (p *Policy) Same(q *Policy) bool { return p.reading != nil && p.reading == q.reading }

@@ -68,13 +68,13 @@ func (p *Policy) CountsRequestLimits() bool {
 	return p.byDescriptor && p.Mode != "off" && strings.HasPrefix(p.Name, RequestLimitPrefix)
 }
 
-// decides reports whether some listener has that value of decide.
-func (c *Config) decides(what string) bool {
+// Decides reports whether some listener has that value of decide.
+func (c *Config) Decides(what string) bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Decide == what })
 }
 
-// hasForwardAuth reports whether some listener answers forward-auth calls.
-func (c *Config) hasForwardAuth() bool {
+// HasForwardAuth reports whether some listener answers forward-auth calls.
+func (c *Config) HasForwardAuth() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.ForwardAuth() })
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"weir/internal/config"
 	"weir/internal/config/bundle"
+	"weir/internal/config/lint"
 )
 
 const sharedGateway = weirClass + `
@@ -239,7 +240,7 @@ func TestGeneratedConfigurationHasNoWarnings(t *testing.T) {
 	loaded, err := config.Parse("config.yaml", file, func(string) (string, bool) { return "10.0.0.1", true })
 	c.must(err)
 	loaded.HasGeneratedRoutes = true
-	if warnings := loaded.Warnings(epoch); len(warnings) > 0 || len(loaded.Policies) == 0 {
+	if warnings := lint.Warnings(loaded, epoch); len(warnings) > 0 || len(loaded.Policies) == 0 {
 		t.Errorf("with %d policies, the warnings are:\n%v", len(loaded.Policies), warnings)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"weir/internal/config"
 	"weir/internal/config/bundle"
+	"weir/internal/config/lint"
 	"weir/internal/remote/kubeapi/kubetest"
 )
 
@@ -81,10 +82,10 @@ func TestOnlyWarningsAboutRoutesAreSkipped(t *testing.T) {
 	plain, err := config.Source{Name: s.File()}.Load()
 	must(t, err)
 	const aboutRoute, aboutHeader = "no request reaches", "X-RateLimit-Reset"
-	if all := plain.Warnings(time.Now()).Error(); !strings.Contains(all, aboutRoute) {
+	if all := lint.Warnings(plain, time.Now()).Error(); !strings.Contains(all, aboutRoute) {
 		t.Fatalf("the file has no warning about a route: %s", all)
 	}
-	if all := delivered.Warnings(time.Now()).Error(); strings.Contains(all, aboutRoute) || !strings.Contains(all, aboutHeader) {
+	if all := lint.Warnings(delivered, time.Now()).Error(); strings.Contains(all, aboutRoute) || !strings.Contains(all, aboutHeader) {
 		t.Errorf("the bundle has these warnings: %s", all)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"weir/internal/app/component"
 	"weir/internal/app/listeners/acmestore"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/control"
 	"weir/internal/control/seal"
 	"weir/internal/telemetry"
@@ -184,7 +185,7 @@ func (c *Certificates) Warnings() []string {
 			names = append(names, cert.Names...)
 		}
 	}
-	return append(s.ACMEWarnings(), conf.UncoveredHostWarnings(names)...)
+	return append(s.ACMEWarnings(), lint.UncoveredHostWarnings(conf, names)...)
 }
 
 // Expiries returns when each certificate expires.

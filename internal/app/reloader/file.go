@@ -11,6 +11,7 @@ import (
 	"weir/internal/admin/api"
 	"weir/internal/base/printable"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/control/overlay"
 	"weir/internal/files/filewatch"
 	"weir/internal/telemetry"
@@ -141,7 +142,7 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
 	losses = append(losses, r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())...)
 	losses = append(losses, r.Active().OverriddenEdits(previousFile)...)
-	losses = append(losses, file.RenamedCustomers(previousFile.KeyOwners())...)
+	losses = append(losses, lint.RenamedCustomers(file, previousFile.KeyOwners())...)
 	r.logEach(deferred)
 	r.logEach(losses)
 	if len(r.untold) > 0 && file.Hash() != previousFile.Hash() { // This edit may have undone the watcher's.
@@ -221,7 +222,7 @@ func (r *Reloader) logWarnings(conf *config.Config) config.Faults {
 	if names := conf.Overrides(); len(names) > 0 {
 		r.process.Log.Info("settings are overridden", "by", strings.Join(names, ","))
 	}
-	warnings := conf.Warnings(time.Now())
+	warnings := lint.Warnings(conf, time.Now())
 	r.logEach(warnings)
 	return warnings
 }

@@ -12,6 +12,7 @@ import (
 	"weir/internal/app/component"
 	"weir/internal/app/counts"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/config/resolved"
 	"weir/internal/control/overlay"
 )
@@ -133,7 +134,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 	if was := r.Active(); was != nil {
 		files = was.ProtectedFiles
 	}
-	warnings := l.Conf.StoredWarnings()
+	warnings := lint.StoredWarnings(l.Conf)
 	was := r.active.Swap(&Active{
 		Layer:     l,
 		Since:     time.Now(),
@@ -141,7 +142,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		FleetHash: sync.OnceValue(func() string { return fleetHash(l.Conf) }),
 
 		AutoDigests:    sync.OnceValue(func() map[string]string { return resolved.Digests(l.Conf) }),
-		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
+		AccessWarnings: sync.OnceValue(func() config.Faults { return lint.AccessWarnings(l.Conf) }),
 		storedWarnings: warnings,
 		policyNames:    sync.OnceValue(func() map[string]bool { return policyNames(l.Conf) }),
 		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),

@@ -7,6 +7,7 @@ import (
 	"weir/internal/admin/api"
 	"weir/internal/base/backoff"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/control"
 	"weir/internal/control/overlay"
 )
@@ -32,7 +33,7 @@ func (r *Reloader) DrainWarnings() config.Faults {
 	if active == nil {
 		return nil
 	}
-	return active.Conf.DrainWarnings()
+	return lint.DrainWarnings(active.Conf)
 }
 
 // ApplyStore activates the control store's current state.

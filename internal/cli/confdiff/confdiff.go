@@ -9,6 +9,7 @@ import (
 
 	"weir/gateway/policy"
 	"weir/internal/config"
+	"weir/internal/config/lint"
 	"weir/internal/config/resolved"
 	"weir/internal/control/overlay"
 )
@@ -90,7 +91,7 @@ func Compare(old, next *config.Review) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, reset := range append(resets, next.Config.RenamedCustomers(old.Config.KeyOwners())...) {
+	for _, reset := range append(resets, lint.RenamedCustomers(next.Config, old.Config.KeyOwners())...) {
 		r.Resets = append(r.Resets, restore(reset.Message))
 	}
 	for _, warning := range slices.Concat(newWarnings(old.Config, next.Config), unbilledRoutes(old.Config, next.Config)) {

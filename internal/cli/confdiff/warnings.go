@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/internal/config"
+	"weir/internal/config/lint"
 )
 
 var lineNumber = regexp.MustCompile(`line \d+`)
@@ -17,10 +18,10 @@ func newWarnings(old, next *config.Config) (added []string) {
 		return lineNumber.ReplaceAllString(strings.TrimPrefix(w.Message, w.Path), "")
 	}
 	known := map[string]bool{}
-	for _, w := range old.AccessWarnings() {
+	for _, w := range lint.AccessWarnings(old) {
 		known[withoutPosition(w)] = true
 	}
-	for _, w := range next.AccessWarnings() {
+	for _, w := range lint.AccessWarnings(next) {
 		if !known[withoutPosition(w)] {
 			added = append(added, w.Error())
 		}

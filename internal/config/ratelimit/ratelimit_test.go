@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/internal/config"
+	"weir/internal/config/lint"
 )
 
 func importText(t *testing.T, texts ...string) (*config.Config, config.Faults) {
@@ -23,7 +24,7 @@ func importText(t *testing.T, texts ...string) (*config.Config, config.Faults) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if warnings := c.Warnings(time.Time{}); len(warnings) > 0 {
+	if warnings := lint.Warnings(c, time.Time{}); len(warnings) > 0 {
 		t.Errorf("warnings: %v", warnings)
 	}
 	return c, notes

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/config/lint"
 	"weir/internal/control/seal"
 )
 
@@ -139,7 +140,7 @@ func TestSpellingOutTheScopeEndsItsWarning(t *testing.T) {
 		p := n.do(put("q", "{limit: 1000000000000000, algorithm: quota, window: day"+step.scope+"}"))
 		equal(t, p.Items[0].Result, step.result)
 		equal(t, len(p.Warnings), step.warnings)
-		equal(t, len(n.Conf.StoredWarnings()), step.warnings)
+		equal(t, len(lint.StoredWarnings(n.Conf)), step.warnings)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	rotatedLogs = "../simulate/testdata/erddap/access.log*"
+	rotatedLogs = "../monitor/simulate/testdata/erddap/access.log*"
 	triedPolicy = "{name: per-client, dimensions: [ip], limit: 60, window: 1m, burst: 30}"
 )
 

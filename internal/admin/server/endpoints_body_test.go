@@ -46,7 +46,7 @@ func TestExplainRefuses(t *testing.T) {
 	f(`{"url":"/x","headers":{"a":`+strings.Repeat("[", 30_000)+strings.Repeat("]", 30_000)+`}}`, 400, "")
 	f(strings.Repeat("[", 60_000), 400, "")
 	f(`{"url":"/`+strings.Repeat("x", api.MaxJSON)+`"}`, 413, "65536 bytes")
-	f("\xff\xfd", 400, "invalid character")
+	f("\xff\xfd", 400, "the byte 0xff is not UTF-8")
 }
 
 func TestMediaTypes(t *testing.T) {

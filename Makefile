@@ -84,7 +84,7 @@ run: ### the gateway with the example configuration
 
 # sudo often has no go on its PATH; then this installs what `make optimized` left.
 install: $(if $(shell command -v $(GO)),optimized,bin/weir) ## install the binary, man page and completions under PREFIX (/usr/local)
-	@packaging/install.sh "$(TARGET)" bin/weir
+	@deploy/packaging/install.sh "$(TARGET)" bin/weir
 	@echo "installed $(TARGET)/bin/weir"
 
 bin/weir:

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/prometheus/procfs"
@@ -21,16 +20,16 @@ type hierarchy struct {
 
 // findGroups returns the cgroups that a process is in. A controller is in one hierarchy only: in v1 if it is listed there,
 // and otherwise in v2. A kernel without cgroups has neither.
-func findGroups(process procfs.Proc) (cpu, memory hierarchy, err error) {
+func findGroups(process procfs.Proc, root fs.FS) (cpu, memory hierarchy, err error) {
 	groups, groupsErr := process.Cgroups()
-	mounts, mountsErr := process.MountInfo()
+	mounts, mountsErr := fs.ReadFile(root, "proc/self/mountinfo")
 	if errors.Is(groupsErr, fs.ErrNotExist) || errors.Is(mountsErr, fs.ErrNotExist) {
 		return cpu, memory, nil
 	}
 	if err := errors.Join(groupsErr, mountsErr); err != nil {
 		return cpu, memory, fmt.Errorf("find the cgroups: %w", err)
 	}
-	paths, points := groupPaths(groups), mountPoints(mounts)
+	paths, points := groupPaths(groups), parseMounts(string(mounts))
 	return hierarchyOf("cpu", paths, points), hierarchyOf("memory", paths, points), nil
 }
 
@@ -83,17 +82,33 @@ func (p mountPoint) upFrom(group string) []string {
 	return append(dirs, path.Join(".", top))
 }
 
-// mountPoints returns each controller's first mount. That of v2 has the key "".
-func mountPoints(mounts []*procfs.MountInfo) map[string]mountPoint {
+// parseMounts returns the mounts of control groups by controller, "" for v2, from lines such as
+// "32 31 0:29 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu" (proc_pid_mountinfo(5)). Other lines, and such as it does not understand, are left out;
+// of two mounts the first counts.
+//
+// procfs rejects the whole file for one such line, and WSL writes them: its options have unescaped spaces.
+func parseMounts(text string) map[string]mountPoint {
 	points := map[string]mountPoint{}
-	for _, mount := range slices.Backward(mounts) {
-		point := mountPoint{unescape(mount.Root), unescape(mount.MountPoint)}
-		switch mount.FSType {
+	add := func(controller string, p mountPoint) {
+		if _, ok := points[controller]; !ok {
+			points[controller] = p
+		}
+	}
+	for line := range strings.Lines(text) {
+		left, right, ok := strings.Cut(line, " - ")
+		l, r := strings.Fields(left), strings.Fields(right)
+		if !ok || len(l) < 5 || len(r) < 3 {
+			continue
+		}
+		p := mountPoint{unescape(l[3]), unescape(l[4])}
+		switch r[0] {
 		case "cgroup2":
-			points[""] = point
+			add("", p)
 		case "cgroup":
-			for controller := range mount.SuperOptions {
-				points[controller] = point
+			for option := range strings.SplitSeq(r[2], ",") {
+				if option != "" {
+					add(option, p)
+				}
 			}
 		}
 	}

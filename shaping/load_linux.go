@@ -73,7 +73,7 @@ func (m *Machine) open(dir string) (err error) {
 	if m.process, err = m.proc.Self(); err != nil {
 		return err
 	}
-	m.cpu, m.memory, err = findGroups(m.process)
+	m.cpu, m.memory, err = findGroups(m.process, m.root)
 	return err
 }
 

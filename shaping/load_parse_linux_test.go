@@ -51,7 +51,8 @@ func TestUpFrom(t *testing.T) {
 func TestMounts(t *testing.T) {
 	tree := recorded(t, "none")
 	set(tree, "proc/self/cgroup", "2:cpu,cpuacct:/r/a:b\n0::/u\n")
-	set(tree, "proc/self/mountinfo", "1 2 0:1 / /a\\040b rw shared:1 master:2 - cgroup2 x rw\n"+
+	set(tree, "proc/self/mountinfo", `1 2 0:1 / /Docker/host rw - 9p C: rw,path=C:\Program Files`+"\n"+
+		"1 2 0:1 / /a\\040b rw shared:1 master:2 - cgroup2 x rw\n"+
 		"1 2 0:1 / /later rw - cgroup2 x rw\n1 2 0:1 /r /v1 rw - cgroup x rw,cpu,cpuacct\n1 2 0:1 / /y rw - ext4 x rw,memory\n")
 	m := newMachineAt(tree)
 	if want := []string{"v1/a:b", "v1"}; !m.cpu.v1 || !slices.Equal(m.cpu.dirs, want) {

@@ -5,6 +5,7 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode"
@@ -65,6 +66,10 @@ func FollowMark(data []byte) ([]byte, error) {
 // Secret returns the secret that a file or variable holds: decoded, and without surrounding blanks and line ends. Binary data
 // only loses its trailing line ends. The error reports damaged UTF-16, and shows nothing of the secret.
 func Secret(saved string) (string, error) {
+	isUTF16 := strings.HasPrefix(saved, "\xff\xfe") || strings.HasPrefix(saved, "\xfe\xff")
+	if isUTF16 && len(saved) > 2 && !strings.Contains(saved, "\x00") {
+		return "", errors.New("the UTF-16 text has lost its zero bytes, as it does in a shell variable: save the file as UTF-8")
+	}
 	text, err := FollowMark([]byte(saved))
 	if err != nil {
 		return "", err

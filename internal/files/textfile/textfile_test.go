@@ -64,7 +64,10 @@ func TestSecret(t *testing.T) {
 			t.Errorf("Secret(%q) = %q, %v; want %q", saved, got, err, want)
 		}
 	}
-	if got, err := Secret("\xff\xfea\x00b\x00\n"); err == nil {
-		t.Errorf("UTF-16 with half a newline was read as %q", got)
+	// The first has half a newline, and the second has passed through $(cat file).
+	for _, damaged := range []string{"\xff\xfea\x00b\x00\n", "\xff\xfeab"} {
+		if got, err := Secret(damaged); err == nil {
+			t.Errorf("Secret(%q) = %q, want an error", damaged, got)
+		}
 	}
 }

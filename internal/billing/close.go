@@ -109,7 +109,7 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 	for _, gateway := range slices.Sorted(maps.Keys(held)) {
 		if b.Database == nil && !slices.Contains(held[gateway], name) {
 			b.tell(d.Statement, notice(kindClosing,
-				"%s has no copy of these invoices yet: it is not responding, is out of disk space, has no data_dir, or runs an older version", gateway))
+				"%s has no copy of these invoices yet: it is not responding, is out of disk space, or has no data_dir", gateway))
 		}
 	}
 	return d.Statement, nil

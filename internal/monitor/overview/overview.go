@@ -64,7 +64,10 @@ type Health struct {
 	ReloadError  string
 	ControlStore string // It is the same on gateways that share a store.
 	Conditions   []alerts.Held
-	Warnings     []string // texts of the warnings among Conditions, for 0.9.0
+
+	// Between gateways, the warnings travel apart from the other conditions, and as texts for 0.9.0.
+	WarningConditions []alerts.Held
+	Warnings          []string
 
 	// AutoDigests identify the automatic defaults that each part of the configuration replaces.
 	AutoDigests map[string]string

@@ -53,8 +53,8 @@ func TestOnlyTheFirstWarningsAreListed(t *testing.T) {
 func TestPlainWarningsTravelBothWays(t *testing.T) {
 	const text = "a.yaml:3:5: the route is open"
 	sent := withPlainWarnings(*reporting(Warning("a", "config", "a.yaml:3:5", "the route is open")))
-	if !slices.Equal(sent.Warnings, []string{text}) {
-		t.Errorf("an older gateway gets %q, want %q", sent.Warnings, text)
+	if !slices.Equal(sent.Warnings, []string{text}) || len(sent.Conditions) > 0 {
+		t.Errorf("an older gateway gets %q and the conditions %v, want only %q", sent.Warnings, sent.Conditions, text)
 	}
 	want := []string{"Gateway a has a warning: " + text + "."}
 	for sender, h := range map[string]*Health{"a current gateway": &sent, "an older gateway": {Warnings: []string{text}}} {

@@ -15,13 +15,14 @@ type Ask struct {
 	Due    mono.Time // deadline for getting a seat, or mono.Never
 	Client Client    // polled every 50 ms in the queue; may be nil
 
-	MaxWait time.Duration // replaces the gate's MaxWait if it is longer
-	Origin  any           // comparable identity of the client's connection, for Gate.Evict; may be nil
+	MaxWait  time.Duration // replaces the gate's MaxWait if it is longer
+	ClientID uint64        // the tenant or address whose departures count together
+	Origin   any           // comparable identity of the client's connection, for Gate.Evict; may be nil
 
 	// The rest is for a call that a service makes while it works on a request.
-	Request   uint64 // identity of that request, or 0; once one of its calls gets a seat, the waiting ones have Begun
-	Begun     bool   // whether the request has been served before, so that this call goes ahead of the others in its band
-	Impatient bool   // whether the clients of such requests are giving up; if the call must wait, MaxWait replaces LongWait
+	Request    uint64 // identity of that request, or 0; once one of its calls gets a seat, the waiting ones have Begun
+	Begun      bool   // whether the request has been served before, so that this call goes ahead of the others in its band
+	Impatience Impatience
 }
 
 // GateConfig configures a Gate.
@@ -35,8 +36,7 @@ type GateConfig struct {
 	ShareTime bool          // flows share the time for which they hold seats, instead of the number of requests
 	Reserve   bool          // permits are reserved for critical requests when lower bands keep them out
 
-	// LongWait replaces MaxWait until clients give up in the queue, or it runs out. It returns once MaxWait has refused no
-	// request for a while. 0 turns it off.
+	// LongWait replaces MaxWait, except for clients that give up or time out in a queue that stands. 0 turns it off.
 	LongWait time.Duration
 }
 
@@ -45,6 +45,8 @@ type Gate struct {
 	word  atomic.Uint64         // a gateState
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
 	timed atomic.Bool           // config.ShareTime
+
+	wasFree atomic.Bool // whether a request has found a free permit since Gate.noticeFreeLocked last looked
 
 	uncharged atomic.Pointer[unchargedSeats] // nil unless timed is set, and there are several lanes
 
@@ -192,6 +194,7 @@ func (g *Gate) tryEnter() (crowd int) {
 			return 0
 		}
 		if g.word.CompareAndSwap(uint64(w), uint64(w+1)) {
+			g.noteFree()
 			return w.used() + 1
 		}
 	}
@@ -210,6 +213,9 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 		w := gateState(g.word.Load())
 		if g.hasRoomLocked(w, a.Band) {
 			g.noteGrantLocked(a.Band, 0)
+			if a.Band != Critical { // A critical request may have found only a reserved permit.
+				g.noteFree()
+			}
 			if g.word.CompareAndSwap(uint64(w), uint64(w+1)) {
 				return nil, 0, OK
 			}
@@ -220,12 +226,9 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 			break
 		}
 	}
-	if a.Impatient && g.config.LongWait > 0 {
-		g.shortenLocked(now)
-	}
 	_, short := g.boundsLocked()
 	short = max(short, a.MaxWait)
-	wait := min(a.Due.Sub(now), g.waitLocked(short))
+	wait := min(a.Due.Sub(now), g.heedCallerLocked(a, short))
 	short = min(short, wait)
 	victim, r := g.placeLocked(a.Class, a.Begun, wait)
 	if r == QueueTimeout && a.Due <= now {
@@ -234,7 +237,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	if r != OK {
 		g.refused[r][a.Band]++
 		g.missLocked(a.Band)
-		g.noteRefusalLocked(wait, now)
+		g.noteRefusalLocked(a.ClientID, wait, now)
 		g.restLocked()
 		return nil, 0, r
 	}
@@ -243,6 +246,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	q.begun = a.Begun
 	g.pushLocked(q, a.Class, wait, victim)
 	q.origin = a.Origin
+	q.client = a.ClientID
 	q.shortDeadline = now.Add(short)
 	if victim != nil {
 		victim.answer <- Displaced
@@ -496,6 +500,7 @@ func (g *Gate) grantLocked(now mono.Time) {
 		g.serveLocked(q, open, w.limit())
 		q.critical = g.countCritical(q.band)
 		g.lease.startLocked(q)
+		g.notePromptStartLocked(q)
 		w++
 		q.crowd = int32(w.used())
 		g.word.Store(uint64(w))
@@ -526,7 +531,6 @@ func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 		g.queue.serve(w, open)
 	}
 	g.waited++
-	g.choice.busyAt = g.now
 	g.noteGrantLocked(w.band, g.now.Sub(w.arrived))
 	g.pace.grant(limit, g.now)
 	// Only an empty queue may read as zero. The caller can have read the clock before the request arrived.

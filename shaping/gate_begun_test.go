@@ -82,8 +82,20 @@ func TestDispatcherCallsBegunTicketsFirst(t *testing.T) {
 	}
 }
 
+func TestACallShortensTheWaitOfThoseWhoGiveUp(t *testing.T) {
+	for impatience, want := range map[Impatience]time.Duration{OfPath: longWait, OfClient: shortWait} {
+		withFullGate(t, longWait, func(g *fullGate) {
+			g.ask(1, Ask{Due: mono.Never, Impatience: impatience, ClientID: 7}, QueueTimeout, shortWait)
+			g.expectWait(time.Second, longWait)
+			if got := g.WaitOf(7, g.clock()); got != want {
+				t.Errorf("after a call with impatience %d, its client's wait is %v, want %v", impatience, got, want)
+			}
+		})
+	}
+}
+
 func TestImpatientCallShortensOnlyAnAutomaticWait(t *testing.T) {
-	impatient := Ask{Due: mono.Never, Impatient: true}
+	impatient := Ask{Due: mono.Never, Impatience: OfPool}
 	withFullGate(t, 10*time.Second, func(g *fullGate) {
 		g.ask(1, patientAsk, QueueTimeout, time.Second)
 		g.expectWait(time.Second, 10*time.Second)

@@ -101,7 +101,7 @@ func (l *Lease) End(now mono.Time) {
 	defer g.mu.Unlock()
 	l.requeueLocked()
 	g.lease = nil
-	g.choice.byFleet = false
+	g.choice.byFleet = ShortWait{}
 	g.overload.Store(nil)
 	g.limitLocked(g.clockLocked(now))
 }
@@ -192,7 +192,7 @@ func (l *Lease) Restart() {
 	defer g.mu.Unlock()
 	l.requeueLocked()
 	l.activity = Activity{}
-	g.choice.byFleet = false
+	g.choice.byFleet = ShortWait{}
 	for b := range g.queue.lanes {
 		for w := g.queue.lanes[b].line.head; w != nil; w = w.links[byLane].next {
 			l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class(), Begun: w.begun})

@@ -1,72 +1,173 @@
 package shaping
 
 import (
+	"cmp"
 	"time"
 
 	"weir/internal/base/mono"
 )
 
 // This file chooses between a queue's two waits. A full server is not yet an overloaded one, so requests get the long wait
-// for as long as their clients stay. A queue in which clients give up only delays the others, so it changes to the short
-// wait. It changes back once that has refused no request for a while.
+// for as long as their clients stay. Clients that give up in a queue that stands only delay the others, so they get the short
+// wait. It ends once it has refused no request for a while, or as soon as the queue no longer stands.
 
+// standsAfter is how long a gate must have had no free permit beside an empty queue before its queue stands.
+const standsAfter = 2 * time.Second
+
+// ShortWaitCause says why requests have the short wait.
+type ShortWaitCause uint8
+
+// The causes.
 const (
-	// A request that is served after a long wait makes up for this part of one that was abandoned.
-	servedCredit = 0.2
-	// Cancellations are stray if they come on fewer occasions than this, or are less than this share of the queue.
-	strayRequests = 4
-	strayShare    = 0.1
-	// Cancellations within this time are one occasion, as when a browser tab closes.
-	occasion = 2 * pollEvery
-	// calmWaits is how many short waits without a refusal restore the long wait.
-	calmWaits = 10
-	// emptyWaits replaces it while the queue is empty. Otherwise, regular bursts at an idle server would keep the short wait.
-	emptyWaits = 4
+	NoShortWait   ShortWaitCause = iota
+	ClientsLeft                  // clients have given up in this queue
+	TimedOut                     // requests have used up the long wait
+	CallersLeft                  // the clients of the services that call this pool are giving up
+	ShortAtOthers                // another gate that shares the permits has the short wait
 )
+
+// ShortWait is the clients that have the short wait, as the gates that share permits tell each other.
+type ShortWait struct {
+	All    bool
+	Client *uint64 // the only one, or nil
+}
+
+func (s ShortWait) has(client uint64) bool { return s.All || (s.Client != nil && *s.Client == client) }
+
+// With returns the clients of two gates. Two different ones stand for all.
+func (s ShortWait) With(other ShortWait) ShortWait {
+	differ := s.Client != nil && other.Client != nil && *s.Client != *other.Client
+	if s.All || other.All || differ {
+		return ShortWait{All: true}
+	}
+	return ShortWait{Client: cmp.Or(s.Client, other.Client)}
+}
 
 // waitChoice is the evidence for the short wait. The gate's mutex guards it.
 type waitChoice struct {
-	abandoned   float64   // requests abandoned after more than the short wait, less the credit for served ones
-	occasions   int       // separate occasions among them
-	abandonedAt mono.Time // start of the last occasion
-	busyAt      mono.Time // last time that the queue held or refused a request
-	shortUntil  mono.Time // end of the short wait, unless it refuses another request
-	byFleet     bool      // whether some gate that shares the permits has the short wait
+	departures Departures
+	freeAt     mono.Time // last time that the gate was known to have had a free permit and an empty queue
+	short      Impatient // clients that have the short wait
+	cause      ShortWaitCause
+	byFleet    ShortWait // clients that have it at some gate that shares the permits
 }
 
-// hasLongWaitLocked reports whether requests may wait for LongWait now.
-func (g *Gate) hasLongWaitLocked() bool {
-	return g.config.LongWait > 0 && !g.wantsShortLocked(g.now) && !g.choice.byFleet
-}
-
-func (g *Gate) wantsShortLocked(now mono.Time) bool {
-	hasRested := g.queue.length == 0 && now.Sub(g.choice.busyAt) >= emptyWaits*g.config.MaxWait
-	if hasRested {
-		g.choice.shortUntil = 0
+// noteFree records that a request has found a free permit and an empty queue. It needs no lock, and rarely writes.
+func (g *Gate) noteFree() {
+	if !g.wasFree.Load() {
+		g.wasFree.Store(true)
 	}
-	return now < g.choice.shortUntil
 }
 
-// waitLocked returns how long a request may wait now, given its short wait.
-func (g *Gate) waitLocked(short time.Duration) time.Duration {
-	if g.hasLongWaitLocked() {
+// notePromptStartLocked follows a grant. Under a lease, a request may have waited only to fetch a permit that was free elsewhere.
+func (g *Gate) notePromptStartLocked(w *waiter) {
+	isAlone := g.lease != nil && len(g.lease.waiters) == 0
+	if isAlone && w.band != Critical && g.now.Sub(w.arrived) < pollEvery {
+		g.noteFree()
+	}
+}
+
+// noticeFreeLocked ends the short wait if the gate has had a free permit and an empty queue since it last looked.
+func (g *Gate) noticeFreeLocked() {
+	w := gateState(g.word.Load())
+	isFree := w&waiting == 0 && !g.isScarce(w)
+	if isFree || g.wasFree.Load() {
+		g.wasFree.Store(false)
+		g.choice.freeAt = g.now
+		g.choice.short = Impatient{}
+	}
+}
+
+// standsLocked reports whether the queue stands.
+func (g *Gate) standsLocked(at mono.Time) bool {
+	g.noticeFreeLocked()
+	return at.Sub(g.choice.freeAt) >= standsAfter
+}
+
+// shortLocked returns the clients for which this gate's own requests call for the short wait.
+func (g *Gate) shortLocked() Impatient {
+	g.noticeFreeLocked()
+	return g.choice.short
+}
+
+// hasLongWaitLocked reports whether a client's requests may wait for LongWait now.
+func (g *Gate) hasLongWaitLocked(client uint64) bool {
+	return !g.shortLocked().Has(client, g.now) && g.config.LongWait > 0 && !g.choice.byFleet.has(client)
+}
+
+// waitOfLocked returns how long a client's request may wait now, given its short wait.
+func (g *Gate) waitOfLocked(client uint64, short time.Duration) time.Duration {
+	if g.hasLongWaitLocked(client) {
 		return max(short, g.config.LongWait)
 	}
 	return short
 }
 
-// Wait returns how long a new request may wait: LongWait or MaxWait.
-func (g *Gate) Wait(now mono.Time) time.Duration {
+// waitLocked is waitOfLocked for a client that has not given up itself.
+func (g *Gate) waitLocked(short time.Duration) time.Duration {
+	if g.shortLocked().HasAll(g.now) || g.choice.byFleet.All {
+		return short
+	}
+	return max(short, g.config.LongWait)
+}
+
+// WaitOf returns how long a client's new request may wait: LongWait or MaxWait.
+func (g *Gate) WaitOf(client uint64, now mono.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clockLocked(now)
-	return g.waitLocked(g.config.MaxWait)
+	return g.waitOfLocked(client, g.config.MaxWait)
+}
+
+// WaitState describes a queue's wait.
+type WaitState struct {
+	Wait        time.Duration // the shortest that any client gets
+	Cause       ShortWaitCause
+	IsOneClient bool // whether the other clients keep the long wait
+}
+
+// WaitState returns the queue's wait, and why it is short.
+func (g *Gate) WaitState(now mono.Time) WaitState {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now = g.clockLocked(now)
+	switch short := g.shortLocked(); {
+	case g.config.LongWait == 0:
+		return WaitState{Wait: g.config.MaxWait}
+	case short.HasAll(now):
+		return WaitState{Wait: g.config.MaxWait, Cause: g.choice.cause}
+	case g.choice.byFleet.All:
+		return WaitState{Wait: g.config.MaxWait, Cause: ShortAtOthers}
+	case short.HasAny(now):
+		return WaitState{Wait: g.config.MaxWait, Cause: g.choice.cause, IsOneClient: true}
+	case g.choice.byFleet.Client != nil:
+		return WaitState{Wait: g.config.MaxWait, Cause: ShortAtOthers, IsOneClient: true}
+	}
+	return WaitState{Wait: max(g.config.MaxWait, g.config.LongWait)}
+}
+
+// heedCallerLocked applies a call's impatience, and returns the longest time that it may wait, given its short wait.
+func (g *Gate) heedCallerLocked(a *Ask, short time.Duration) time.Duration {
+	if g.config.LongWait == 0 {
+		return short
+	}
+	switch a.Impatience {
+	case OfPool:
+		g.shortenLocked(allClients(g.now), CallersLeft, g.now)
+	case OfClient:
+		g.shortenLocked(oneClient(a.ClientID, g.now), CallersLeft, g.now)
+	case OfPath:
+		if g.standsLocked(g.now) {
+			return short
+		}
+	}
+	return g.waitOfLocked(a.ClientID, short)
 }
 
 // dueLocked returns when the wait of w ends, if the queue keeps its current wait.
 func (g *Gate) dueLocked(w *waiter) mono.Time {
 	// A called request is about to get its permit. A reload that sets a wait leaves the deadlines as they are.
-	if g.hasLongWaitLocked() || w.called || g.config.LongWait == 0 {
+	if g.hasLongWaitLocked(w.client) || w.called || g.config.LongWait == 0 {
 		return w.deadline
 	}
 	return w.shortDeadline
@@ -87,115 +188,121 @@ func (g *Gate) extend(w *waiter) bool {
 
 // NoteLongWait takes the outcome of a request that got its permit after more than MaxWait. If the queue is as long as its
 // clients' timeout, most of them give up just after they have left it.
-func (g *Gate) NoteLongWait(abandoned bool, now mono.Time) {
+func (g *Gate) NoteLongWait(client uint64, abandoned bool, now mono.Time) {
+	if !abandoned {
+		g.choice.departures.Served(now)
+		return
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if abandoned {
-		g.noteAbandonedLocked(g.clockLocked(now))
-	} else {
-		g.choice.abandoned = max(0, g.choice.abandoned-servedCredit)
-	}
+	g.noteAbandonedLocked(client, g.clockLocked(now))
 }
 
-// NoteShed notes a request that was shed because of this queue. It keeps the short wait, as a refusal does.
+// NoteShed notes a request that was shed because of this queue. It renews the short wait, as a refusal does.
 func (g *Gate) NoteShed(now mono.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.noteRefusalLocked(g.config.MaxWait, g.clockLocked(now))
+	g.clockLocked(now)
+	g.choice.short = g.shortLocked().renewed(g.now)
 }
 
 // noteEndLocked follows the removal of a request that has got no permit.
 func (g *Gate) noteEndLocked(w *waiter, r Refusal) {
 	at := g.now
-	g.choice.busyAt = max(g.choice.busyAt, at)
-	if r == QueueTimeout {
+	if r == QueueTimeout { // A timer doesn't tell the gate the time.
 		at = max(at, g.dueLocked(w))
 	}
 	allowed := w.deadline.Sub(w.arrived)
 	hasOwnDeadline := allowed < g.config.LongWait
 	switch {
-	case !g.hasLongWaitLocked():
+	case !g.hasLongWaitLocked(w.client):
 		if r != Gone {
-			g.noteRefusalLocked(allowed, at)
+			g.noteRefusalLocked(w.client, allowed, at)
 		}
 	case r == QueueTimeout && !hasOwnDeadline:
-		g.shortenLocked(at)
+		g.shortenLocked(oneClient(w.client, at), TimedOut, at)
 	case !w.extended: // The short wait would have changed nothing for it.
 	case r == QueueTimeout, r == Gone:
-		g.noteAbandonedLocked(at)
+		g.noteAbandonedLocked(w.client, at)
 	}
 }
 
-func (g *Gate) noteAbandonedLocked(at mono.Time) {
-	if !g.hasLongWaitLocked() {
+func (g *Gate) noteAbandonedLocked(client uint64, at mono.Time) {
+	if g.hasLongWaitLocked(client) {
+		g.shortenLocked(g.choice.departures.Left(client, g.queue.length, at), ClientsLeft, at)
+	}
+}
+
+// noteRefusalLocked renews the short wait if the request had it, unless its own deadline allowed even less.
+func (g *Gate) noteRefusalLocked(client uint64, allowed time.Duration, at mono.Time) {
+	hadShortWait := g.config.LongWait > 0 && allowed >= g.config.MaxWait && !g.hasLongWaitLocked(client)
+	if !hadShortWait || !g.standsLocked(at) {
 		return
 	}
 	c := &g.choice
-	if c.abandoned == 0 || at.Sub(c.abandonedAt) > g.config.LongWait {
-		c.abandoned = 0
-		c.occasions = 0
+	if !c.short.HasAny(at) {
+		c.cause = ShortAtOthers
 	}
-	c.abandoned++
-	if at.Sub(c.abandonedAt) >= occasion {
-		c.occasions++
-		c.abandonedAt = at
-	}
-	if c.occasions >= strayRequests && c.abandoned >= max(strayRequests, strayShare*float64(g.queue.length)) {
-		g.shortenLocked(at)
+
+	// The gate that began the short wait may have no further refusal, so this one takes it over.
+	c.short = c.short.renewed(at)
+	if c.byFleet.All {
+		c.short = c.short.With(allClients(at), at)
+	} else if c.byFleet.has(client) {
+		c.short = c.short.With(oneClient(client, at), at)
 	}
 }
 
-// noteRefusalLocked keeps the short wait, unless the request's own deadline allowed even less.
-func (g *Gate) noteRefusalLocked(allowed time.Duration, at mono.Time) {
-	if g.config.LongWait > 0 && allowed >= g.config.MaxWait && !g.hasLongWaitLocked() {
-		g.keepShortLocked(at)
-	}
-}
-
-func (g *Gate) keepShortLocked(at mono.Time) {
-	g.choice.busyAt = max(g.choice.busyAt, at)
-	g.choice.shortUntil = max(g.choice.shortUntil, at.Add(calmWaits*g.config.MaxWait))
-}
-
-// shortenLocked changes to the short wait.
+// shortenLocked gives clients the short wait, if the queue stands.
 // It doesn't during the test of an adaptive limit, because a false alarm queues requests in front of an idle server.
-func (g *Gate) shortenLocked(at mono.Time) {
-	g.choice.abandoned = 0
-	if g.meetsTestLocked(g.now) {
+func (g *Gate) shortenLocked(clients Impatient, cause ShortWaitCause, at mono.Time) {
+	if !clients.HasAny(at) || !g.standsLocked(at) || g.meetsTestLocked(g.now) {
 		return
 	}
-	wasLong := g.hasLongWaitLocked()
-	g.keepShortLocked(at)
-	if wasLong {
+	c := &g.choice
+	before := c.short
+	c.short = before.With(clients, at)
+	isWider := !before.HasAll(at) && (c.short.HasAll(at) || !before.Has(clients.client, at))
+	if isWider {
+		c.cause = cause
 		g.wakeExtendedLocked()
 	}
 }
 
-// wakeExtendedLocked ends the timers of the requests that have outlasted the short wait. The others notice by themselves.
+// wakeExtendedLocked ends the timers of the requests that have the short wait, and have outlasted it. The others notice by themselves.
 func (g *Gate) wakeExtendedLocked() {
 	for b := range g.queue.lanes {
 		for w := g.queue.lanes[b].line.head; w != nil; w = w.links[byLane].next {
-			if w.extended && w.timer != nil {
+			if w.extended && w.timer != nil && !g.hasLongWaitLocked(w.client) {
 				w.timer.Reset(0)
 			}
 		}
 	}
 }
 
-// WantsShortWait reports whether this gate's own requests call for the short wait.
-func (g *Gate) WantsShortWait(now mono.Time) bool {
+// WantsShortWait returns the clients for which this gate's own requests call for the short wait.
+func (g *Gate) WantsShortWait(now mono.Time) ShortWait {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.wantsShortLocked(now)
+	now = g.clockLocked(now)
+	switch short := g.shortLocked(); {
+	case short.HasAll(now):
+		return ShortWait{All: true}
+	case short.HasAny(now):
+		return ShortWait{Client: new(short.client)}
+	}
+	return ShortWait{}
 }
 
-// SetShortWait says whether any gate that shares the permits wants the short wait.
-func (l *Lease) SetShortWait(short bool) {
+// SetShortWait says for which clients the gates that share the permits want the short wait.
+func (l *Lease) SetShortWait(s ShortWait) {
 	g := l.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if short && g.hasLongWaitLocked() {
+	before := g.choice.byFleet
+	g.choice.byFleet = s
+	hasNewClient := s.Client != nil && !before.has(*s.Client)
+	if hasNewClient || (s.All && !before.All) {
 		g.wakeExtendedLocked()
 	}
-	g.choice.byFleet = short
 }

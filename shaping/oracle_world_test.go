@@ -179,7 +179,7 @@ func (w *world) step() {
 	}
 	w.now = now
 	heap.Pop(next).(appointment).do()
-	if !w.queue.Gate.hasLongWaitLocked() {
+	if w.queue.Gate.shortLocked().HasAny(w.queue.Gate.now) {
 		w.wakeExtended()
 	}
 	w.dispatch()
@@ -263,15 +263,19 @@ func (w *world) send(c *call) {
 	}
 	// The gateway doesn't know when a client will give up.
 	gate := w.queue.Gate
-	if _, refusal := w.queue.Add(&c.Ticket, class, gate.Wait(w.now), w.now); refusal != OK {
-		gate.noteRefusalLocked(gate.config.MaxWait, w.now)
+	c.waiter.client = c.tenant
+	if _, refusal := w.queue.Add(&c.Ticket, class, gate.WaitOf(c.tenant, w.now), w.now); refusal != OK {
+		gate.noteRefusalLocked(c.tenant, gate.config.MaxWait, w.now)
 		w.fail(c)
 		return
 	}
 	c.waiter.shortDeadline = w.now.Add(gate.config.MaxWait)
+	isAlone := w.queue.Waiting() == 1
 	w.dispatch()
 	if c.sent == 0 {
 		w.after(min(gate.config.MaxWait, c.due.Sub(w.now)), func() { w.await(c) })
+	} else if isAlone {
+		gate.noteFree()
 	}
 }
 
@@ -385,7 +389,7 @@ func (w *world) end(c *call, sample Sample) bool {
 	}
 	w.queue.Observe(o, 1)
 	if c.waiter.extended {
-		w.queue.Gate.NoteLongWait(sample == Abandoned, w.now)
+		w.queue.Gate.NoteLongWait(c.tenant, sample == Abandoned, w.now)
 	}
 	if c.holds {
 		w.running--

@@ -115,7 +115,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		return balancer.NoRoom
 	}
 	since := mono.Now()
-	maxWait := v.Pool.gate.Wait(since)
+	maxWait := v.Pool.gate.WaitOf(v.Pool.tenants.ClientID(v.Request), since)
 	if v.Request.Priority == request.Critical {
 		maxWait = max(maxWait, v.Pool.behavior.CriticalWait)
 	}

@@ -35,6 +35,7 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	}
 	ask := shaping.Ask{Class: class, Due: min(v.latest(), targetDue), Client: v.Client, MaxWait: p.longerWait(class.Band)}
 	ask.Origin = v.Request.Conn
+	ask.ClientID = p.tenants.ClientID(v.Request)
 	if v.Request.Chain.Source.IsCall() {
 		v.describeCall(&ask, since)
 	}
@@ -48,12 +49,12 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	p.queueWaits.Waited(v.Begun.Sub(since))
 	if refusal == shaping.OK && v.Begun.Sub(since) >= recheckAfter && v.Client.Gone() {
 		if v.Queued > p.gateConf.MaxWait {
-			p.gate.NoteLongWait(true, v.Begun)
+			p.gate.NoteLongWait(ask.ClientID, true, v.Begun)
 		}
 		v.ReturnUnusedSeat()
 		return verdict.Gone
 	}
-	byTarget := targetDue < v.latest() && targetDue < since.Add(max(ask.MaxWait, p.gate.Wait(v.Begun)))
+	byTarget := targetDue < v.latest() && targetDue < since.Add(max(ask.MaxWait, p.gate.WaitOf(ask.ClientID, v.Begun)))
 	return p.queueVerdict(refusal, class.Band, byTarget, v.Begun)
 }
 

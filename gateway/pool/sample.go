@@ -21,7 +21,7 @@ func (v *Visit) returnPermit(now mono.Time) {
 		return
 	}
 	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
-		p.gate.NoteLongWait(v.wasAbandoned(), now)
+		p.gate.NoteLongWait(p.tenants.ClientID(v.Request), v.wasAbandoned(), now)
 	}
 	if !v.seat.Held() { // A stream gives its permit back before it ends.
 		return

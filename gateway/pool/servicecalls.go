@@ -20,7 +20,7 @@ type serviceCalls struct {
 	departures servicecall.Departures
 	names      servicecall.Names
 	held       heldCalls
-	alarmEnd   atomic.Int64 // mono.Time until which the clients of some pool are giving up
+	anyPool    atomic.Pointer[shaping.Impatient] // the last verdict that several clients of some pool are giving up, or nil
 }
 
 // chainedCall is a visit's place among the calls of its request. It is zero unless the call has inherited a context.
@@ -59,13 +59,12 @@ func (v *Visit) countCall() {
 func (v *Visit) describeCall(ask *shaping.Ask, now mono.Time) {
 	chain := &v.Request.Chain
 	if !v.isChained() {
-		ask.Impatient = int64(now) < v.Pool.calls.alarmEnd.Load()
+		if verdict := v.Pool.calls.anyPool.Load(); verdict != nil && verdict.HasAll(now) {
+			ask.Impatience = shaping.OfPool
+		}
 		return
 	}
-	ask.Impatient = chain.Impatient >= servicecall.OfPool
-	if queue := &v.Pool.gateConf; chain.Impatient == servicecall.OfPath && queue.LongWait > 0 {
-		ask.Due = min(ask.Due, now.Add(max(queue.MaxWait, ask.MaxWait)))
-	}
+	ask.Impatience = chain.Impatient
 	if v.call.isFavored {
 		ask.Request = chain.ID
 		ask.Begun = v.call.record.HasBegun()
@@ -76,12 +75,8 @@ func (v *Visit) describeCall(ask *shaping.Ask, now mono.Time) {
 func (v *Visit) PassOn(group uint32) {
 	p, r := v.Pool, v.Request
 	chain, calls := &r.Chain, p.calls
-	switch page := servicecall.Kind(group); {
-	case !calls.departures.AreAny(page, v.Begun): // Those who leave another page say nothing about this one's clients.
-	case calls.departures.AreMany(p.kind(), v.Begun):
-		chain.Impatient = servicecall.OfPool
-	case calls.departures.AreMany(page, v.Begun):
-		chain.Impatient = max(chain.Impatient, servicecall.OfPath)
+	if calls.departures.AreAny(servicecall.Kind(group), v.Begun) { // Those who leave another page say nothing about this one's clients.
+		chain.Impatient = v.impatience(servicecall.Kind(group))
 	}
 	chain.Class.Band = tenant.Band(r.Priority)
 	if v.isChained() {
@@ -90,6 +85,7 @@ func (v *Visit) PassOn(group uint32) {
 		chain.Began = uint32(time.Now().Unix())
 	}
 	if p.tenants.By < 0 || chain.HasTenant() {
+		chain.Class.Flow = p.tenants.ClientID(r)
 		return
 	}
 	own := p.tenants.Class(r)
@@ -98,6 +94,21 @@ func (v *Visit) PassOn(group uint32) {
 		r.Scratch = p.tenants.AppendName(r.Scratch[:0], r)
 		calls.names.Set(own.Flow, r.Scratch)
 	}
+}
+
+// impatience returns what the request's calls learn about its client. If the request is a call itself, it passes on what it has inherited.
+func (v *Visit) impatience(page servicecall.Kind) shaping.Impatience {
+	p, inherited := v.Pool, v.Request.Chain.Impatient
+	client := p.tenants.ClientID(v.Request)
+	switch ofPool := p.calls.departures.Impatient(p.kind()); {
+	case ofPool.HasAll(v.Begun), inherited == shaping.OfPool:
+		return shaping.OfPool
+	case ofPool.Has(client, v.Begun), inherited == shaping.OfClient:
+		return shaping.OfClient
+	case p.calls.departures.Impatient(page).Has(client, v.Begun):
+		return shaping.OfPath
+	}
+	return inherited
 }
 
 // kind returns the kind of all the pool's requests. Those of path groups have only 32 bits.
@@ -114,10 +125,10 @@ func (v *Visit) NoteServed(group uint32) {
 // NoteGaveUp counts a client that has left or has run out of time, for its pool and for its path group.
 func (v *Visit) NoteGaveUp(group uint32, now mono.Time) {
 	v.findCallee(now)
-	calls := v.Pool.calls
-	calls.departures.Left(servicecall.Kind(group), now)
-	if end := calls.departures.Left(v.Pool.kind(), now); end != 0 {
-		calls.alarmEnd.Store(int64(end))
+	calls, client := v.Pool.calls, v.Pool.tenants.ClientID(v.Request)
+	calls.departures.Left(servicecall.Kind(group), client, now)
+	if verdict := calls.departures.Left(v.Pool.kind(), client, now); verdict.HasAll(now) {
+		calls.anyPool.Store(&verdict)
 	}
 }
 
@@ -143,7 +154,7 @@ type ExplainedInheritance struct {
 	Priority  string `json:"priority,omitempty" doc:"The inherited priority, which applies if the route sets none."`
 	Tenant    string `json:"tenant,omitempty" doc:"The inherited tenant: its name if this gateway knows it, or else a hash."`
 	Weight    int    `json:"weight,omitempty" doc:"The inherited weight."`
-	Impatient bool   `json:"impatient,omitempty" doc:"Whether the clients of such requests are giving up. The call then gets the short wait, unless its pool has a written one."`
+	Impatient bool   `json:"impatient,omitempty" doc:"Whether the clients of such requests are giving up. The call then gets the short wait in a queue that stands, unless its pool has a written wait."`
 }
 
 // ExplainInheritance describes a request's context, or returns nil without service_calls.
@@ -152,7 +163,7 @@ func (s *Set) ExplainInheritance(r *request.Request) *ExplainedInheritance {
 	if chain.Source == servicecall.Off {
 		return nil
 	}
-	e := &ExplainedInheritance{Member: chain.Source.String(), Impatient: chain.Impatient != servicecall.Patient}
+	e := &ExplainedInheritance{Member: chain.Source.String(), Impatient: chain.Impatient != shaping.Patient}
 	if chain.Source == servicecall.Inherited {
 		e.Priority = tenant.Priority(chain.Class.Band).String()
 	}

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,37 +72,50 @@ func TestEightFurtherCallsAreFavored(t *testing.T) {
 func TestCallsLearnThatClientsGiveUp(t *testing.T) {
 	const slowPage, otherPage = 1, 2
 	for _, test := range []struct {
-		othersServed int
-		slow, other  servicecall.Impatience
-	}{{0, servicecall.OfPool, servicecall.Patient}, {100, servicecall.OfPath, servicecall.Patient}} {
+		leavers, othersServed int
+		own, others           shaping.Impatience // of the slow page, for the first leaver and for other clients
+	}{
+		{4, 0, shaping.OfPool, shaping.OfPool},
+		{4, 100, shaping.OfPath, shaping.OfPath},
+		{1, 0, shaping.OfClient, shaping.Patient},
+		{1, 100, shaping.OfPath, shaping.Patient},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(max(0, -mono.Now().Sub(0))) // The bubble's clock may begin before the process did.
-			r := chainRig(t)
-			page := func() *Visit { return r.chained(servicecall.New(servicecall.Client, time.Now())) }
-			for range 4 {
+			r := newRig(t, plainPool(1, "")+"\nservice_calls: {}\n")
+			page := func(client int) *Visit {
+				v := r.chained(servicecall.New(servicecall.Client, time.Now()))
+				v.Request.Client = netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
+				return v
+			}
+			for i := range 4 {
 				time.Sleep(time.Second)
-				page().NoteGaveUp(slowPage, mono.Now())
+				page(i%test.leavers).NoteGaveUp(slowPage, mono.Now())
 				for range test.othersServed {
-					v := page()
+					v := page(9)
 					v.HeadAt = mono.Now()
 					v.NoteServed(otherPage)
 				}
 			}
-			for group, want := range map[uint32]servicecall.Impatience{slowPage: test.slow, otherPage: test.other} {
-				v := page()
+			expect := func(client int, group uint32, want shaping.Impatience) {
+				v := page(client)
 				v.PassOn(group)
-				if got := v.Request.Chain.Impatient; got != want {
-					t.Errorf("beside %d served requests, group %d is impatient: got %v, want %v", test.othersServed, group, got, want)
-				}
 				chain := v.Request.Chain
 				chain.Source = servicecall.Inherited
-				ask := r.chained(chain).described()
-				if ask.Impatient != (want == servicecall.OfPool) || (ask.Due != mono.Never) != (want == servicecall.OfPath) {
-					t.Errorf("a call with the impatience %v asks the queue %+v", want, ask)
+				call := r.chained(chain)
+				if got := call.described().Impatience; got != want {
+					t.Errorf("%+v: a call for client %d and group %d has impatience %v, want %v", test, client, group, got, want)
+				}
+				if tenants := v.Pool.tenants; tenants.ClientID(call.Request) != tenants.ClientID(v.Request) {
+					t.Errorf("%+v: a call does not belong to client %d", test, client)
 				}
 			}
-			if got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatient; got != (test.slow == servicecall.OfPool) {
-				t.Errorf("beside %d served requests, a call without a member is impatient: %v", test.othersServed, got)
+			expect(0, slowPage, test.own)
+			expect(9, slowPage, test.others)
+			expect(0, otherPage, shaping.Patient)
+			got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatience
+			if (got == shaping.OfPool) != (test.others == shaping.OfPool) {
+				t.Errorf("%+v: a call without a member has impatience %v", test, got)
 			}
 		})
 	}

@@ -106,6 +106,7 @@ type QueueView struct {
 	Depth     map[string]int               `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
 	MaxLength int                          `json:"max_length" doc:"The maximum number of queued requests."`
 	WaitMS    float64                      `json:"wait_ms" doc:"How long a request may wait in the queue now, in milliseconds. Unless a wait is configured, it is short while clients give up."`
+	ShortWait string                       `json:"short_wait,omitempty" doc:"Which clients have the short wait, and why. Omitted if none has."`
 	Flows     int                          `json:"flows" doc:"The number of tenants with queued requests, counted once per priority."`
 	DelayMS   float64                      `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
 	Waited    uint64                       `json:"waited" doc:"The total number of requests that were admitted after waiting in the queue."`
@@ -202,7 +203,9 @@ func (p *Pool) queueView() QueueView {
 	if p.tuning != nil {
 		v.Algorithm, v.Forecast = p.tuning.Algorithm.String(), p.forecast.View()
 	}
-	v.WaitMS = float64(p.gate.Wait(mono.Now()).Microseconds()) / 1000
+	wait := p.gate.WaitState(mono.Now())
+	v.WaitMS = float64(wait.Wait.Microseconds()) / 1000
+	v.ShortWait = describeShortWait(wait, p.gateConf.LongWait)
 	v.Load, v.Shed = p.load.View()
 	p.addSharing(&v)
 	p.crowd.addTo(&v)

@@ -15,14 +15,26 @@ func (led *ledger) lead() time.Duration {
 	return min(lookAhead*(led.roundTrip+batchGap), led.settings.MaxWait/4)
 }
 
-// wait returns how long requests may wait now. A member of an older release has only the short wait, so its requests would all
-// fail behind a long queue.
-func (led *ledger) wait() time.Duration {
+// shortWait returns the clients for which the members want the short wait.
+func (led *ledger) shortWait() (s shaping.ShortWait) {
 	for _, h := range led.holders {
-		wantsShort := h.settings.LongWait == 0 || (h.load != nil && h.load.ShortWait)
-		if wantsShort && h.session.link != nil {
-			return led.settings.MaxWait
+		if h.session.link == nil {
+			continue
 		}
+		if h.settings.LongWait == 0 { // Its requests would all fail behind a long queue.
+			return shaping.ShortWait{All: true}
+		}
+		if h.load != nil {
+			s = s.With(shaping.ShortWait{All: h.load.ShortWait, Client: h.load.ShortWaitOf})
+		}
+	}
+	return s
+}
+
+// wait returns how long requests may wait now, unless their own client gives up.
+func (led *ledger) wait() time.Duration {
+	if led.shortWait().All {
+		return led.settings.MaxWait
 	}
 	return max(led.settings.MaxWait, led.settings.LongWait)
 }

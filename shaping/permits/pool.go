@@ -380,7 +380,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 		p.summary.Store(s)
 		p.noteDifferences(s, now)
 		p.lease.SetOverload(s.Overload, s.Spare)
-		p.lease.SetShortWait(!s.LongWait)
+		p.lease.SetShortWait(shaping.ShortWait{All: !s.LongWait, Client: s.ShortWaitOf})
 		if p.shedder != nil {
 			p.shedder.Follow(s.Shedding)
 		}

@@ -101,7 +101,8 @@ type Load struct {
 	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known
 	Work      work.Summary          `json:"work"`
 
-	ShortWait   bool                       `json:"short_wait,omitzero"` // see shaping.Gate.WantsShortWait
+	ShortWait   bool                       `json:"short_wait,omitzero"`     // see shaping.ShortWait.All
+	ShortWaitOf *uint64                    `json:"short_wait_of,omitempty"` // see shaping.ShortWait.Client
 	Preemptible [shaping.Bands]Preemptible `json:"preemptible,omitzero"`
 }
 
@@ -122,8 +123,9 @@ type Summary struct {
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 	Hold      time.Duration      `json:"hold,omitzero"`    // see shaping.Dispatcher.HoldTime
 
-	LongWait   bool `json:"long_wait,omitzero"`    // whether the long wait applies
-	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit
+	LongWait    bool    `json:"long_wait,omitzero"`      // whether the long wait applies
+	ShortWaitOf *uint64 `json:"short_wait_of,omitempty"` // the only client that it does not apply to
+	NoCritical  bool    `json:"no_critical,omitempty"`   // no critical request holds a permit
 
 	Tolerance shaping.Tolerance `json:"tolerance,omitzero"`
 

@@ -151,6 +151,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Pace:        led.queue.Pace(),
 		Hold:        led.queue.HoldTime(),
 		LongWait:    led.wait() > led.settings.MaxWait,
+		ShortWaitOf: led.shortWait().Client,
 		NoCritical:  led.critical() == 0,
 		Overload:    led.status(),
 		Forecast:    led.forecast.View(),

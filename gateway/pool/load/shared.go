@@ -52,7 +52,9 @@ func (p *Pool) reportWork(now mono.Time) {
 	}
 	l.Usable = p.balancer.Usable(now)
 	l.Stranded = p.balancer.Stranded()
-	l.ShortWait = p.gate.WantsShortWait(now)
+	short := p.gate.WantsShortWait(now)
+	l.ShortWait = short.All
+	l.ShortWaitOf = short.Client
 	if r := p.Endpoints(); r.Err == nil {
 		l.Endpoints = &r.Value
 	}

@@ -17,21 +17,11 @@ import (
 // Context is what a request passes on to its calls. The zero value belongs to a gateway without service_calls.
 type Context struct {
 	Source    Source
-	Impatient Impatience
+	Impatient shaping.Impatience
 	Began     uint32        // Unix time at which the request left the edge
 	ID        uint64        // random number of the request
-	Class     shaping.Class // priority, tenant and weight; the weight is 0 if the request has no tenant
+	Class     shaping.Class // priority, tenant and weight; without a tenant, the weight is 0 and the flow is the client's address
 }
-
-// Impatience says whose clients are giving up.
-type Impatience uint8
-
-// The degrees of impatience.
-const (
-	Patient Impatience = iota
-	OfPath             // those of the request's path group, so that its own calls get the short wait
-	OfPool             // those of its whole pool, so that the queues of its calls change to the short wait
-)
 
 // Source says where a request's Context has come from.
 type Source uint8
@@ -109,7 +99,7 @@ func parseValue(value []byte, now time.Time) Context {
 	}
 	c := Context{
 		Source:    Inherited,
-		Impatient: Impatience(b[1] >> flagBits & flagMask),
+		Impatient: shaping.Impatience(b[1] >> flagBits & flagMask),
 		Began:     binary.BigEndian.Uint32(b[4:]),
 		ID:        binary.BigEndian.Uint64(b[8:]),
 		Class: shaping.Class{

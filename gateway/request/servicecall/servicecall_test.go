@@ -26,7 +26,7 @@ func head(t testing.TB, fields ...string) *http1.Head {
 
 func sample() Context {
 	c := New(Client, noon)
-	c.Impatient = OfPool
+	c.Impatient = shaping.OfClient
 	c.Class = shaping.Class{Band: shaping.High, Weight: 1000, Flow: 1<<64 - 2}
 	return c
 }
@@ -73,7 +73,7 @@ func TestUnusableMembersBeginANewChain(t *testing.T) {
 		"from the future":    {[]string{member}, -2 * time.Minute, Expired},
 	} {
 		got := Read(head(t, test.fields...), noon.Add(test.after))
-		if got.Source != test.want || got.ID == c.ID || got.Impatient != Patient || got.HasTenant() {
+		if got.Source != test.want || got.ID == c.ID || got.Impatient != shaping.Patient || got.HasTenant() {
 			t.Errorf("%s: got %+v, want a new context that is %v", name, got, test.want)
 		}
 	}
@@ -141,10 +141,10 @@ func TestDepartures(t *testing.T) {
 	} {
 		var d Departures
 		now, raised := mono.Time(time.Hour), false
-		for range test.left {
+		for client := range uint64(test.left) {
 			now = now.Add(test.apart)
-			d.Left(1, now)
-			raised = raised || d.AreMany(1, now)
+			d.Left(1, client, now)
+			raised = raised || d.Impatient(1).HasAll(now)
 			for range test.servedEach {
 				d.Served(1, now)
 			}
@@ -152,7 +152,7 @@ func TestDepartures(t *testing.T) {
 		if raised != test.want {
 			t.Errorf("%s: clients give up: got %v, want %v", name, raised, test.want)
 		}
-		if d.AreMany(2, now) || d.AreMany(1, now.Add(alarmLasts)) {
+		if d.Impatient(2).HasAny(now) || d.Impatient(1).HasAny(now.Add(5*time.Second)) {
 			t.Errorf("%s: the alarm covers another kind, or doesn't end", name)
 		}
 	}
@@ -161,12 +161,12 @@ func TestDepartures(t *testing.T) {
 func TestDeparturesAreBounded(t *testing.T) {
 	var d Departures
 	for kind := range Kind(maxKinds + 10) {
-		d.Left(kind, 1)
+		d.Left(kind, 1, 1)
 	}
 	if got := len(*d.tallies.Load()); got != maxKinds {
 		t.Errorf("%d kinds have a tally, want %d", got, maxKinds)
 	}
-	d.Left(1<<20, mono.Time(time.Minute))
+	d.Left(1<<20, 1, mono.Time(time.Minute))
 	if got := len(*d.tallies.Load()); got != 1 {
 		t.Errorf("a minute later, %d kinds have a tally, want 1", got)
 	}

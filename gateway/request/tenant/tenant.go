@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"weir/gateway/request"
+	"weir/gateway/request/servicecall"
 	"weir/internal/base/identity"
 	"weir/internal/config"
 	"weir/limiter"
@@ -69,6 +70,20 @@ func (c *Classifier) Class(r *request.Request) shaping.Class {
 		class.Flow = ^c.hash(r, r.Caller.Plan)
 	}
 	return class
+}
+
+// ClientID identifies the client that may give up on a request: its tenant, or its address if tenants aren't told apart.
+// A call belongs to the client of the request that it is made for.
+func (c *Classifier) ClientID(r *request.Request) uint64 {
+	switch {
+	case c.By >= 0:
+		return c.Class(r).Flow
+	case r.Chain.Source == servicecall.Inherited:
+		return r.Chain.Class.Flow
+	}
+	address := r.Client.As16()
+	r.Scratch = append(r.Scratch[:0], address[:]...)
+	return c.hasher.Sum(r.Scratch).Lo
 }
 
 func (c *Classifier) hash(r *request.Request, value string) uint64 {

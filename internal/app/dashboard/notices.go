@@ -24,6 +24,14 @@ func (d *Dashboard) shortages() (all []alerts.Held) {
 	return all
 }
 
+// shortWaits returns the pools whose queues have the short wait.
+func (d *Dashboard) shortWaits() (all []alerts.Held) {
+	for _, s := range d.from.Gateway.Snapshot().Pools.ShortWaits() {
+		all = append(all, held(finding.ShortWait, "short_wait/"+s.Pool, alerts.Labels{"pool": s.Pool}, s.Summary))
+	}
+	return all
+}
+
 // routeNotices returns the unserved clients that are only worth a look.
 func (d *Dashboard) routeNotices() (all []alerts.Held) {
 	for _, f := range d.from.Gateway.Diagnoses() {

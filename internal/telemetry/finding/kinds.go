@@ -63,6 +63,10 @@ var (
 		Name: "pool_full", If: "cause=testing", Title: "Pool [{pool}] may be overloaded",
 		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
 	})
+	ShortWait = declare(Kind{
+		Name: "short_wait", Title: "Pool [{pool}] has shortened the wait in its queue",
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", Causes: Causes{"pool_full": "pool"},
+	})
 	EndpointsOverloaded = declare(Kind{
 		Name: "pool_full", If: "cause=endpoints", Title: "Pool [{pool}] has overloaded endpoints",
 		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,

@@ -208,6 +208,7 @@ func (c *Controller) answered(grp *group, r *Request) {
 		c.watch(grp, r)
 	}
 	c.hearScout(grp, r)
+	c.reviewProbation(grp, r, prompt)
 
 	switch c.state {
 	case Open, Starting:

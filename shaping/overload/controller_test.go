@@ -3,6 +3,7 @@ package overload
 import (
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -204,6 +205,65 @@ func TestExemptGroupThatFloodsIsLimited(t *testing.T) {
 	cheap := flow{group: 1, to: 20, rate: 30, work: 5 * ms, bypasses: true}
 	s := newServer(20, 1, pages, flood, cheap, flow{group: 1, from: 20, rate: 500, work: 100 * ms}).runUntil(30)
 	wantProtected(t, s.runUntil(40))
+}
+
+func TestFastGroupEarnsItsExemptionBack(t *testing.T) {
+	cheap := flow{group: 1, rate: 30, work: 5 * ms, bypasses: true}
+	for seed := range uint64(seeds) {
+		s := newServer(20, seed, pages, flood, cheap).runUntil(20)
+		s.groups[1].role = delayed // as after four late responses
+		s.publish()
+		if s.runUntil(24).runUntil(30); s.refused[1] > 0 || !slices.Equal(s.Status().Exempt, []uint32{1}) {
+			t.Errorf("seed %d: groups %v are exempt, and %d cheap requests were refused", seed, s.Status().Exempt, s.refused[1])
+		}
+	}
+}
+
+// Under the limit, the flood's requests are prompt, because they take almost all permits from the pages.
+func TestCheapGroupThatFloodsStaysLimited(t *testing.T) {
+	for seed := range uint64(seeds) {
+		quiet := flow{group: 1, to: 20, rate: 30, work: 5 * ms, bypasses: true}
+		s := newServer(20, seed, pages, flood, quiet, flow{group: 1, from: 20, rate: 6000, work: 5 * ms, to: 26}).runUntil(22)
+		for second := 22.1; second < 26; second += 0.1 {
+			if s.runUntil(second); len(s.Status().Exempt) > 0 {
+				t.Fatalf("seed %d: the flood is exempt again at %.1f s", seed, second)
+			}
+		}
+	}
+}
+
+// With impatient clients, the pages go from slow to unanswered within a second, and the cached answers stay prompt.
+func TestCachedAnswersHideNoOverload(t *testing.T) {
+	const timeout = 1500 * ms
+	for _, rate := range []float64{14, 30} {
+		for seed := range uint64(20) {
+			s := newServer(4, seed,
+				flow{group: 1, rate: 4, work: 400 * ms, spread: 0.5, timeout: timeout},
+				flow{group: 2, rate: 30, work: ms, bypasses: true},
+				flow{group: 3, from: 12, rate: rate, work: 400 * ms, spread: 0.5, timeout: timeout})
+			if s.pauseNowAndThen(20 * ms).runUntil(30).runUntil(50); s.crowding > 4 {
+				t.Errorf("%g a second, seed %d: the server has %.1f requests for each worker, after %v", rate, seed, s.crowding, s.rules)
+			}
+		}
+	}
+}
+
+// The server has room for 20 requests a second. Their lengths differ so much that the start of a queue looks like chance.
+func TestSlowlyRisingTrafficIsLimitedEarly(t *testing.T) {
+	const workers, days = 8, 100
+	rising := flow{
+		rateAt: func(second float64) float64 { return 12 + second/3 },
+		draw:   func(r *rand.Rand) time.Duration { return 50*ms + time.Duration(r.ExpFloat64()*float64(350*ms)) },
+	}
+	overfilled := 0
+	for seed := range uint64(days) {
+		if newServer(workers, seed, rising).pauseNowAndThen(20*ms).runUntil(45).peak > 4*workers {
+			overfilled++
+		}
+	}
+	if overfilled > days/7 {
+		t.Errorf("on %d of %d days, the server held over four times what it can work on", overfilled, days)
+	}
 }
 
 func TestStallEnds(t *testing.T) {

@@ -33,6 +33,7 @@
 // X·B is W for a full server, however long its queue. Stalled exists because most servers finish the requests whose clients have
 // left, and retries then keep them busy with nothing else (Bronson et al., Metastable Failures in Distributed Systems, 2021).
 // Groups that stay prompt beside the queue are exempt from the limit, and so are groups that hung before it formed.
+// A cheap group that was late earns its exemption back, unless it takes a noticeable part of the permits.
 //
 // Each change of state names its rule. One guard stands above all of them: a limit is lifted if requests wait for it, and the
 // server answers clearly fewer of them than without it, and no faster.

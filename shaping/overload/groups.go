@@ -14,15 +14,22 @@ const maxGroups = 2048
 
 // group is what the controller knows about one path group.
 type group struct {
-	usual  reference
-	streak streak
-	round  sums // its responses in the current round
-	role   role
+	usual     reference
+	streak    streak
+	round     sums // its responses in the current round
+	probation probation
+	role      role
 
 	unlimited     sums      // its responses in the guard's unlimited round
 	unlimitedFrom mono.Time // start of that round
 
 	seenAt, answeredAt mono.Time
+}
+
+// probation is a limited group's unbroken run of prompt responses.
+type probation struct {
+	began     mono.Time
+	responses float64
 }
 
 // role is what a group has to do with the queue in the server.
@@ -152,4 +159,26 @@ func (c *Controller) reviewRole(grp *group) {
 		c.assignRoles(s)
 		c.publish()
 	}
+}
+
+// reviewProbation exempts a cheap group that stays prompt under the limit. A pause of the host can make such a group late.
+// A group that floods is prompt only because of the limit, but it also takes a noticeable part of the permits.
+func (c *Controller) reviewProbation(grp *group, r *Request, prompt bool) {
+	p := &grp.probation
+	if !prompt || c.isOpen() || c.isCostly(grp) {
+		*p = probation{}
+		return
+	}
+	p.began = cmp.Or(p.began, r.sent())
+	p.responses++
+	lasted := float64(c.now.Sub(p.began))
+	if p.responses < enough || lasted < c.typical {
+		return
+	}
+	permitsUsed := p.responses * grp.usual.mean / lasted
+	if permitsUsed < float64(c.permits())/probeEvery {
+		grp.role = exempt
+		c.publish()
+	}
+	*p = probation{}
 }

@@ -135,7 +135,9 @@ func (c *Controller) survey(grp *group, r *Request) {
 	}
 	losing := c.round.losses() > lossShare
 	idle := a.meanCrowd() - c.round.active(c.now)
-	healthy := a.stretch() < fullStretch && c.streak.late < enough && c.round.prompt > fewPrompt*a.count && !losing
+	// Cheap responses can fill a survey while the costly requests wait in a queue. Those must not pass for idle.
+	isLate := c.streak.late >= enough || c.costly.late >= some
+	healthy := a.stretch() < fullStretch && !isLate && c.round.prompt > fewPrompt*a.count && !losing
 	if healthy && (c.calm.steady || a.mean() < steadyCrowd*c.calm.lastMean) {
 		c.idle = min(idle, c.calm.lastIdle) // This survey may include the start of a flood.
 		c.calm.busy = max(a.usual/elapsed, busyFades*c.calm.busy)

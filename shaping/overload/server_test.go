@@ -20,10 +20,11 @@ type flow struct {
 	rateAt   func(second float64) float64
 	clients  int // If set, so many clients each send a request after the last.
 	work     time.Duration
-	spread   float64       // sigma of the lognormal distribution of work; 0.15 if 0
-	timeout  time.Duration // 0 is none
-	shares   bool          // The requests run at once, and slow each other down beyond the number of workers.
-	bypasses bool          // The requests need no worker.
+	spread   float64                        // sigma of the lognormal distribution of work; 0.15 if 0
+	draw     func(*rand.Rand) time.Duration // replaces work and spread
+	timeout  time.Duration                  // 0 is none
+	shares   bool                           // The requests run at once, and slow each other down beyond the number of workers.
+	bypasses bool                           // The requests need no worker.
 }
 
 type job struct {
@@ -81,6 +82,22 @@ func (s *server) after(d time.Duration, do func()) {
 	s.events = slices.Insert(s.events, i, e)
 }
 
+// pauseHost makes everything that is due in the next d happen at its end, as a busy host does.
+func (s *server) pauseHost(d time.Duration) {
+	for i := range s.events {
+		s.events[i].at = max(s.events[i].at, s.clock.Add(d))
+	}
+}
+
+// pauseNowAndThen pauses the host about once a second, for so long on average.
+func (s *server) pauseNowAndThen(mean time.Duration) *server {
+	s.after(time.Duration(1e9*s.random.ExpFloat64()), func() {
+		s.pauseHost(time.Duration(float64(mean) * s.random.ExpFloat64()))
+		s.pauseNowAndThen(mean)
+	})
+	return s
+}
+
 func (s *server) tick() {
 	s.Tick(s.running, len(s.waiting) > 0, s.clock)
 	s.after(100*ms, s.tick)
@@ -122,6 +139,9 @@ func (s *server) arrive(f *flow) {
 	sigma := cmp.Or(f.spread, 0.15)
 	work := float64(f.work) * cmp.Or(s.slower, 1) * math.Exp(sigma*s.random.NormFloat64()-sigma*sigma/2)
 	j := &job{flow: f, work: time.Duration(work), arrived: s.clock}
+	if f.draw != nil {
+		j.work = f.draw(s.random)
+	}
 	if slices.Contains(s.Status().Exempt, f.group) {
 		s.send(j)
 	} else {

@@ -178,7 +178,7 @@ func (s *streak) findQueue(inFlight, idle float64, now mono.Time) string {
 		return "flooded"
 	case s.hasCrept(inFlight, length):
 		return "crept"
-	case s.worsens(inFlight, idle, length):
+	case s.worsens(inFlight, idle, length), s.hasTripled(inFlight, idle):
 		return "worsens"
 	case s.isFixed(length):
 		return "fixed_crowd"
@@ -235,6 +235,14 @@ func (s *streak) worsens(inFlight, idle, length float64) bool {
 	pilesUp := length > settledStreak && inFlight-idle > 2*(a.meanCrowd()-idle)+3*math.Sqrt(a.meanCrowd())
 	climbs := s.early < few && slope-2*noise > queueSlope && inFlight > float64(s.largest) && length > settledStreak
 	return rises && (steep || pilesUp || climbs)
+}
+
+// hasTripled reports whether the crowd is far above the last prompt one, and the latency has at least somewhat followed it.
+// Where requests differ much in length, a slope becomes certain only long after the server has filled.
+func (s *streak) hasTripled(inFlight, idle float64) bool {
+	slope, _ := s.trend.slope()
+	isFarAbove := s.gaps >= some && inFlight-idle > overrun*(s.crowd-idle)
+	return isFarAbove && s.answers.count >= many && slope > queueSlope/2
 }
 
 // isFixed reports whether the crowd is a fixed number of clients. It won't show its effect without a test.

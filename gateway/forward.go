@@ -58,9 +58,6 @@ func (g *Gateway) forward(x *exchange, v verdict.Verdict) verdict.Verdict {
 			return v
 		}
 		visit.Release(mono.Now())
-		if v.Reason == verdict.Limited {
-			return x.fallBackIfLimited(v)
-		}
 		mustWait := v.Reason == verdict.Paused && (x.fellBack || !route.fallsBackOnPause)
 		switch {
 		case mustWait && visit.CanAwaitPause(p):

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/gateway/auth"
+	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/config"
@@ -44,7 +45,7 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	if x.bill.IsPaced() {
-		if v := x.bill.KeepApart(false, 0, x.client, nil); v.Refuses() {
+		if v := x.bill.KeepApart(policy.Spacing{}, x.client); v.Refuses() {
 			return v
 		}
 	}

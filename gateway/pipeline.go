@@ -31,11 +31,14 @@ func (g *Gateway) handle(c *client.Exchange) {
 	} else {
 		v = g.decide(x)
 	}
+
+	// A deadline may also expire within the response, or lead to a stale response or the fallback.
+	missedDeadline := x.visit.ByClient && (v.Reason == verdict.UpstreamTimeout || x.relay.Reason == verdict.UpstreamTimeout)
+	if missedDeadline || v.Reason == verdict.ClientGone {
+		x.bill.GaveUp()
+	}
 	if v.Refuses() {
 		x.bill.FindPayer()
-		if v.Reason == verdict.ClientGone || (v.Reason == verdict.UpstreamTimeout && x.visit.ByClient) {
-			x.bill.GaveUp()
-		}
 		x.nameShortage(&v)
 		x.refuse(v)
 		x.abandoned = v.Reason == verdict.ClientGone

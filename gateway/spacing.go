@@ -3,6 +3,7 @@ package gateway
 import (
 	"time"
 
+	"weir/gateway/policy"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 )
@@ -14,14 +15,20 @@ const shortDelay = 50 * time.Millisecond
 // A longer delay frees the permit for other clients, and then needs a new one.
 func (x *exchange) keepApart() verdict.Verdict {
 	visit := &x.visit
-	for isLate := visit.Queued > 0; ; isLate = true {
-		hasSeat, waited := true, x.bill.Waited()
-		v := x.bill.KeepApart(isLate, visit.Due, x.client, func(delay time.Duration) {
-			if delay > shortDelay {
-				hasSeat = false
-				visit.ReturnUnusedSeat()
-			}
-		})
+	began := mono.Now()
+	s := policy.Spacing{IsLate: visit.Queued > 0, Due: visit.Due}
+	s.PoolDue = func() mono.Time { return began.Add(visit.MaxWait(mono.Now())) }
+	var hasSeat bool
+	s.BeforeWait = func(delay time.Duration) {
+		if delay > shortDelay {
+			hasSeat = false
+			visit.ReturnUnusedSeat()
+		}
+	}
+	for ; ; s.IsLate = true {
+		hasSeat = true
+		waited := x.bill.Waited()
+		v := x.bill.KeepApart(s, x.client)
 		if x.bill.Waited() > waited {
 			visit.Begun = mono.Now()
 		}

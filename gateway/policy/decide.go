@@ -53,13 +53,16 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verd
 	if b.gone {
 		return verdict.Gone
 	}
+	if b.isDismissed {
+		return shuttingDown
+	}
 
 	// Record the outcome.
 	b.markValues(false)
 	ds := b.decisions()
 	b.imposePenalties(r, ds, refused)
 	b.hasTurn = b.queues && refused < 0 && b.mustWait(ds)
-	b.isUncounted = b.hasTurn || (b.paced && refused < 0)
+	b.isUncounted = b.hasTurn
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {

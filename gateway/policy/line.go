@@ -26,6 +26,9 @@ type queueing struct {
 	onTime  *use      // the use whose turn ended the wait, or nil
 	due     mono.Time // a retry's own deadline, or 0
 	gaveUp  bool      // whether the client had no time for the response
+
+	stopsAt     mono.Time // end of all waits in a shutdown, or 0 until the request has noticed one
+	isDismissed bool      // whether a shutdown has ended the wait
 }
 
 // place is a use's place in its line.
@@ -122,12 +125,15 @@ func (b *Bill) awaitTurns(c Client) verdict.Verdict {
 		b.delayedBy = b.onTime.p.Name
 		b.onTime.p.cell.Waited(waited)
 	}
+	if b.isDismissed {
+		b.isUncounted = false // The policy has neither allowed nor refused it.
+		b.Refund(mono.Now())
+		return shuttingDown
+	}
 	if refused >= 0 {
 		return b.refuseLate(refused, b.decisions()[refused].Wait-mono.Now().Sub(began))
 	}
-	if !b.paced {
-		b.countAdmission()
-	}
+	b.countAdmission()
 	if b.gone {
 		b.Refund(mono.Now())
 		return verdict.Gone
@@ -168,13 +174,11 @@ func (b *Bill) standInLines(began mono.Time, c Client) (refused int) {
 		}
 		b.places = append(b.places, place{Waiter: w, at: i})
 	}
-	if refused = b.awaitCalls(b.places[first:], latest, signal, c); refused >= 0 || b.gone {
-		return refused
+	refused = b.awaitCalls(b.places[first:], latest, signal, c)
+	if refused >= 0 || !b.pauseUntil(ownTurn, c) {
+		b.dismissIfShuttingDown()
 	}
-	if wait := ownTurn.Sub(mono.Now()); wait > 0 {
-		b.pause(wait, nil, c)
-	}
-	return -1
+	return refused
 }
 
 // turnTime returns when a turn is that the last take has booked. Another node's wait counts from its response.
@@ -199,7 +203,7 @@ func (b *Bill) awaitCalls(places []place, latest mono.Time, signal <-chan struct
 				}
 			}
 		}
-		switch left := due.Sub(mono.Now()); {
+		switch left := b.beforeShutdown(due).Sub(mono.Now()); {
 		case at < 0:
 			b.gone = len(places) > 0 && c.Gone()
 			return -1
@@ -237,7 +241,7 @@ func (b *Bill) refuseLate(at int, retry time.Duration) verdict.Verdict {
 func (b *Bill) leaveLines(now mono.Time) {
 	for _, p := range b.places {
 		u := &b.uses[p.at]
-		mayRefund := p.Leave(b.gone || b.gaveUp) && p.givenBack == 0
+		mayRefund := p.Leave(b.gone || b.gaveUp || now >= clienttimeout.Deadline(b.req)) && p.givenBack == 0
 		if mayRefund || !u.p.books || u.inherits {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/policy/turns"
+	"weir/gateway/request/clienttimeout"
 	"weir/internal/base/mono"
 	"weir/limiter"
 )
@@ -25,7 +26,7 @@ func (b *Bill) takeInOrder(now mono.Time, c Client) (refused int) {
 			refused = b.askInLines(refused, hasAsked, c)
 			p.cell.Waited(b.waited)
 		}
-		if b.gone {
+		if b.gone || b.isDismissed {
 			return refused
 		}
 		next := b.inheritTurns(refused)
@@ -78,7 +79,13 @@ func (b *Bill) askInLines(at int, hasAsked bool, c Client) (refused int) {
 		if refused = b.askInLine(w, at, hasAsked, due, c); refused < 0 {
 			return -1
 		}
+		if refused == at && !b.gone && due == clienttimeout.Deadline(b.req) {
+			w.Expire(due)
+		}
 		b.leaveLines(mono.Now())
+		if refused == at && !b.penalties.refused {
+			b.dismissIfShuttingDown()
+		}
 		if refused == at || b.gone || b.penalties.refused || b.uses[refused].p.retriesFor == 0 {
 			return refused
 		}
@@ -90,8 +97,11 @@ func (b *Bill) askInLines(at int, hasAsked bool, c Client) (refused int) {
 func (b *Bill) askInLine(w *turns.Waiter, at int, hasAsked bool, due mono.Time, c Client) (refused int) {
 	isFresh := hasAsked && w.State() == turns.Called // It needn't ask again what it has just heard.
 	for ; ; isFresh = false {
-		for w.State() != turns.Called && !b.gone && mono.Now() < due {
+		b.noticeShutdown()
+		due = b.beforeShutdown(due)
+		for w.State() == turns.Waiting && !b.gone && mono.Now() < due {
 			b.queue(due.Sub(mono.Now()), w.Signal, c)
+			due = b.beforeShutdown(due)
 		}
 		if b.gone || w.State() != turns.Called {
 			return b.refuseInLine(at, hasAsked, w.OpensIn())

@@ -14,9 +14,17 @@ import (
 // IsPaced reports whether some bucket of the request has a queue, so that KeepApart must precede sending it.
 func (b *Bill) IsPaced() bool { return b.paced }
 
-// KeepApart delays a request that is about to be sent, if it would otherwise leave in a clump. isLate says that it has waited
-// since Charge. beforeWait may be nil, and is told of each delay. The request is refused if a delay would exceed max_wait or due.
-func (b *Bill) KeepApart(isLate bool, due mono.Time, c Client, beforeWait func(time.Duration)) verdict.Verdict {
+// Spacing describes a request to KeepApart. All fields are optional.
+type Spacing struct {
+	IsLate     bool                // whether it has waited since Charge
+	Due        mono.Time           // its deadline
+	PoolDue    func() mono.Time    // end of the wait that its pool allows
+	BeforeWait func(time.Duration) // hook that gets the length of each delay
+}
+
+// KeepApart delays a request that is about to be sent, if it would otherwise leave in a clump. The delay may last for the rest of
+// max_wait or until PoolDue, but never beyond Due. The request is within its limits, so a longer one is refused as by a pool's queue.
+func (b *Bill) KeepApart(s Spacing, c Client) verdict.Verdict {
 	// The widest gap comes first. A slot at a shared bucket that is booked before that wait would hold up everybody else.
 	order := make([]int, 0, 4)
 	for i := range b.uses {
@@ -25,32 +33,43 @@ func (b *Bill) KeepApart(isLate bool, due mono.Time, c Client, beforeWait func(t
 		}
 	}
 	slices.SortFunc(order, func(i, j int) int { return cmp.Compare(b.uses[j].refill(), b.uses[i].refill()) })
-	isDelayed := false
 	for _, i := range order {
-		u, now := &b.uses[i], mono.Now()
-		hasMissedTurn := isLate || (b.onTime != nil && b.onTime != u) || b.sharesTurn(i)
-		latest := min(cmp.Or(due, mono.Never), now.Add(u.p.MaxWait+turnGrace-b.waited))
-		slot, ok := b.set.registry.lines.Space(u.line(), b.terms(u), u.n, hasMissedTurn, latest)
+		slot, ok := b.bookSlot(i, s)
 		wait := slot.Sub(mono.Now())
 		if !ok {
-			return b.refuseLate(i, wait)
+			return verdict.Verdict{Reason: verdict.QueueTimeout, Retry: wait, Detail: "too many delayed requests " +
+				"are waiting to be sent at the rate of policy " + b.uses[i].p.Name}
 		}
 		if wait <= 0 {
 			continue
 		}
-		if beforeWait != nil {
-			beforeWait(wait)
+		if s.BeforeWait != nil {
+			s.BeforeWait(wait)
 		}
-		isLate, isDelayed = true, true
-		b.delayedBy = u.p.Name
-		if !b.pause(wait, nil, c) {
+		s.IsLate = true
+		b.delayedBy = b.uses[i].p.Name
+		if !b.pauseUntil(slot, c) {
+			return shuttingDown
+		}
+		if b.gone {
 			return verdict.Gone
 		}
 	}
-	if !isDelayed { // Otherwise it may need a new permit and more spacing, so Settle counts it.
-		b.countAdmission()
-	}
 	return verdict.Verdict{}
+}
+
+// bookSlot returns when use at lets the request go, and false if that is too late.
+func (b *Bill) bookSlot(at int, s Spacing) (slot mono.Time, ok bool) {
+	u := &b.uses[at]
+	hasMissedTurn := s.IsLate || (b.onTime != nil && b.onTime != u) || b.sharesTurn(at)
+	bookBy := func(latest mono.Time) (mono.Time, bool) {
+		return b.set.registry.lines.Space(u.line(), b.terms(u), u.n, hasMissedTurn, min(latest, cmp.Or(s.Due, mono.Never)))
+	}
+	slot, ok = bookBy(mono.Now().Add(u.p.MaxWait + turnGrace - b.waited))
+	if ok || s.PoolDue == nil {
+		return slot, ok
+	}
+	return bookBy(s.PoolDue()) // This comes second, because it takes a lock that the whole pool shares.
 }
 
 // sharesTurn reports whether the line of use at has called the request together with another one.

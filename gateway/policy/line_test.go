@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/gateway/request"
+	"weir/gateway/request/clienttimeout"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 )
@@ -37,6 +38,7 @@ type ask struct {
 	patience time.Duration // 0: the client stays
 	work     time.Duration // time at the server
 	stall    time.Duration // end of a wait after Charge, as in a pool's queue
+	poolWait time.Duration // longest wait that its pool allows
 	timeout  string
 	cost     string
 	sent     time.Time
@@ -66,13 +68,14 @@ func (c *crowd) send(a ask) {
 		if !v.Refuses() && b.IsPaced() {
 			stall := a.stall - time.Since(c.began)
 			time.Sleep(stall)
-			v = b.KeepApart(stall > 0, 0, a, nil)
+			poolDue := mono.Now().Add(a.poolWait)
+			v = b.KeepApart(Spacing{IsLate: stall > 0, PoolDue: func() mono.Time { return poolDue }}, a)
 		}
 		got := result{ask: a, reason: v.Reason, at: time.Since(c.began), took: time.Since(a.sent)}
 		if !v.Refuses() {
-			time.Sleep(a.work)
+			time.Sleep(min(a.work, clienttimeout.Deadline(r).Sub(mono.Now())))
 			b.Begin(200, nil)
-			if a.Gone() {
+			if a.Gone() || mono.Now() >= clienttimeout.Deadline(r) {
 				b.GaveUp()
 				got.reason = verdict.ClientGone
 			}
@@ -344,5 +347,136 @@ func TestRaisedLimitIsNotExceeded(t *testing.T) {
 		for second := 2; second < 8; second++ {
 			expectBetween(t, fmt.Sprint("second ", second), len(c.served("", float64(second), float64(second+1))), 19, 21)
 		}
+	})
+}
+
+// ended returns the requests that have ended for that reason.
+func (c *crowd) ended(reason verdict.Reason) []result {
+	c.all.Wait()
+	return slices.DeleteFunc(slices.Clone(c.results), func(r result) bool { return r.reason != reason })
+}
+
+func TestSlowCallsRefuseNoQuickOneWithADeadline(t *testing.T) {
+	for _, order := range []string{"arrival", "fair"} {
+		withCrowd(t, "[{name: p, algorithm: leaky_bucket, limit: 10, burst: 40, "+queues+", order: "+order+"}]", func(c *crowd) {
+			slow := ask{work: 1500 * time.Millisecond}
+			for range 3 {
+				c.send(slow)
+			}
+			for range 10 {
+				c.flood(10, 1900*time.Millisecond, slow)
+				c.flood(10, 100*time.Millisecond, ask{tenant: "quick", timeout: "1"})
+			}
+			expect(t, order, len(c.served("quick", 0, 60)), 10)
+		})
+	}
+}
+
+func TestFloodWithDeadlinesGetsMostOfTheRate(t *testing.T) {
+	for _, algorithm := range algorithms {
+		for _, order := range []string{"arrival", "fair"} {
+			for _, a := range []ask{
+				{timeout: "2", work: 400 * time.Millisecond}, {timeout: "1", work: 500 * time.Millisecond},
+				{timeout: "3", work: 1500 * time.Millisecond}, {timeout: "5", work: 2 * time.Second}, {timeout: "0.5", work: 200 * time.Millisecond},
+			} {
+				withCrowd(t, "[{name: p, limit: 10, "+queues+", order: "+order+", algorithm: "+algorithm+"}]", func(c *crowd) {
+					c.flood(20, 40*time.Second, a)
+					least := 210
+					if algorithm == "fixed_window" && a.timeout == "0.5" {
+						least = 180 // The window has units for all 10 waiters, and 4 of them are too old.
+					}
+					what := fmt.Sprintf("%s, %s, %v of work in %s s", algorithm, order, a.work, a.timeout)
+					expectBetween(t, what, len(c.served("", 10, 40)), least, 310)
+				})
+			}
+		}
+	}
+}
+
+func TestSpacingLastsUpToThePoolsWait(t *testing.T) {
+	for poolWait, want := range map[time.Duration]int{20 * time.Second: 24, 2 * time.Second: 15, 0: 10} {
+		withCrowd(t, "[{name: p, limit: 5, action: queue, max_wait: 1s}]", func(c *crowd) {
+			c.flood(4, 6*time.Second, ask{stall: 6 * time.Second, poolWait: poolWait})
+			expect(t, fmt.Sprint("served with a wait of ", poolWait), len(c.served("", 0, 60)), want)
+			expect(t, fmt.Sprint("503 with a wait of ", poolWait), len(c.ended(verdict.QueueTimeout)), 24-want)
+			_, refused := c.current.Load().byName["p"].cell.Counts()
+			expect(t, "refusals by the policy", refused, 0)
+		})
+	}
+}
+
+func TestShutdownRefusesLateWaitersAtOnce(t *testing.T) {
+	for _, algorithm := range []string{"leaky_bucket, burst: 40", "token_bucket", "sliding_window", "fixed_window"} {
+		for _, order := range []string{"arrival", "fair"} {
+			withCrowd(t, "[{name: p, limit: 2, action: queue, max_wait: 30s, order: "+order+", algorithm: "+algorithm+"}]", func(c *crowd) {
+				what := algorithm + ", " + order
+				for range 20 {
+					c.send(ask{})
+				}
+				c.ShutDownWithin(4200 * time.Millisecond)
+				c.send(ask{})
+				served, refused := c.served("", 0, 3.2), c.ended(verdict.QueueTimeout)
+				expectBetween(t, what+": served", len(served), 6, 10)
+				expect(t, what+": served or 503", len(served)+len(refused), 21)
+
+				// A window's estimate can be one window too high.
+				late := slices.DeleteFunc(refused, func(r result) bool { return r.took <= goneEvery })
+				expectBetween(t, what+": late refusals", len(late), 0, 2*strings.Count(algorithm, "window"))
+			})
+		}
+	}
+}
+
+func TestShutdownKeepsTheUrgentWaiter(t *testing.T) {
+	withCrowd(t, "[{name: p, limit: 1, action: queue, max_wait: 30s, order: fair}]", func(c *crowd) {
+		for range 20 {
+			c.send(ask{})
+		}
+		c.send(ask{tenant: "pay", priority: request.Critical})
+		c.ShutDownWithin(2500 * time.Millisecond)
+		expect(t, "the urgent request", len(c.served("pay", 0, 2)), 1)
+	})
+}
+
+func TestShutdownRefundsLateTurns(t *testing.T) {
+	withCrowd(t, "[{name: p, limit: 1, action: queue, max_wait: 30s}]", func(c *crowd) {
+		c.ShutDownWithin(time.Second)
+		for range 10 {
+			c.send(ask{})
+		}
+		time.Sleep(time.Second)
+		expect(t, "503", len(c.ended(verdict.QueueTimeout)), 9)
+		expect(t, "units left", left(t, c.Registry, "p", plain), 1)
+	})
+}
+
+func TestShutdownEndsOtherWaits(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: concurrency, limit: 1, action: queue, max_wait: 30s}]", func(c *crowd) {
+		for range 5 {
+			c.send(ask{work: 2 * time.Second})
+		}
+		c.ShutDownWithin(4 * time.Second)
+		expect(t, "served with a permit", len(c.served("", 0, 3)), 2)
+		for _, r := range c.ended(verdict.QueueTimeout) {
+			expectBetween(t, "ms until the 503", int(r.at.Milliseconds()), 2900, 3100)
+		}
+		expect(t, "503 without a permit", len(c.ended(verdict.QueueTimeout)), 3)
+	})
+	withCrowd(t, "[{name: p, algorithm: leaky_bucket, limit: 1, burst: 5, "+queues+"}]", func(c *crowd) {
+		c.flood(1, 10*time.Second, ask{stall: 10 * time.Second, poolWait: time.Minute})
+		time.Sleep(time.Second / 2)
+		c.ShutDownWithin(3 * time.Second)
+		expect(t, "served after spacing", len(c.served("", 0, 60)), 3)
+		prompt := slices.DeleteFunc(c.ended(verdict.QueueTimeout), func(r result) bool { return r.at > 10700*time.Millisecond })
+		expect(t, "prompt 503 during spacing", len(prompt), 7)
+	})
+}
+
+func TestShutdownLeavesARefusalOverTheLimit(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: sliding_window, limit: 1, window: 1h, "+queues+"}]", func(c *crowd) {
+		c.ShutDownWithin(time.Second)
+		c.send(ask{})
+		c.send(ask{})
+		expect(t, "429", len(c.ended(verdict.Limited)), 1)
 	})
 }

@@ -28,7 +28,7 @@ func (r Retries) Charge(due mono.Time, c interface{ Gone() bool }) (end func(sen
 	defer r.noteWait(b)
 	b.due = due
 	refused := b.takeInOrder(now, c)
-	if b.gone {
+	if b.gone || b.isDismissed {
 		return nil, false
 	}
 	b.hasTurn = refused < 0 && b.mustWait(b.decisions())
@@ -44,7 +44,7 @@ func (r Retries) Charge(due mono.Time, c interface{ Gone() bool }) (end func(sen
 	if b.hasTurn && b.awaitTurns(c).Refuses() {
 		return nil, false
 	}
-	if mono.Now() >= due || b.KeepApart(false, due, c, nil).Refuses() {
+	if mono.Now() >= due || b.KeepApart(Spacing{Due: due}, c).Refuses() {
 		b.Refund(mono.Now())
 		return nil, false
 	}

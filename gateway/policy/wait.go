@@ -102,7 +102,7 @@ func (b *Bill) queue(d time.Duration, signal <-chan struct{}, c Client) {
 	b.onLeave, _ = b.set.registry.enterCount(b.req)
 }
 
-// pause waits for d or for a signal. If the client leaves first, it sets b.gone and returns false.
+// pause waits for d, for a signal, or until a shutdown begins. If the client leaves first, it sets b.gone and returns false.
 func (b *Bill) pause(d time.Duration, signal <-chan struct{}, c Client) bool {
 	began := mono.Now()
 	defer func() { b.waited += mono.Now().Sub(began) }()
@@ -117,6 +117,9 @@ func (b *Bill) pause(d time.Duration, signal <-chan struct{}, c Client) bool {
 		left := d - mono.Now().Sub(began)
 		if b.gone = c.Gone(); b.gone || left <= 0 {
 			return !b.gone
+		}
+		if b.noticeShutdown() {
+			return true
 		}
 		t.Reset(min(left, goneEvery))
 	}

@@ -104,6 +104,15 @@ func (v *Visit) pickAgain(now mono.Time) balancer.Miss {
 	return miss
 }
 
+// MaxWait returns how long the pool lets the request wait.
+func (v *Visit) MaxWait(now mono.Time) time.Duration {
+	wait := v.Pool.gate.WaitOf(v.Pool.tenants.ClientID(v.Request), now)
+	if v.Request.Priority == request.Critical {
+		return max(wait, v.Pool.behavior.CriticalWait)
+	}
+	return wait
+}
+
 // maxRoomPoll is the longest pause between two looks for room.
 const maxRoomPoll = 16 * time.Millisecond
 
@@ -115,11 +124,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		return balancer.NoRoom
 	}
 	since := mono.Now()
-	maxWait := v.Pool.gate.WaitOf(v.Pool.tenants.ClientID(v.Request), since)
-	if v.Request.Priority == request.Critical {
-		maxWait = max(maxWait, v.Pool.behavior.CriticalWait)
-	}
-	due := min(v.latest(), since.Add(maxWait-v.Queued))
+	due := min(v.latest(), since.Add(v.MaxWait(since)-v.Queued))
 	miss, now := balancer.NoRoom, since
 	for pause := time.Millisecond; miss == balancer.NoRoom; pause = min(2*pause, maxRoomPoll) {
 		if now.Add(pause) >= due || v.Client.Gone() {

@@ -253,6 +253,7 @@ func (a *app) stopOn(signals <-chan os.Signal, endLife func()) error {
 func (a *app) stop(timeout time.Duration) error {
 	deadline := component.Deadline{Time: time.Now().Add(timeout)}
 	if a.isServing() {
+		a.requests.BeginShutdown(timeout)
 		deadline.ClientsWait = a.listeners.Pause(deadline.Time) // It still serves new requests, so all components must keep running.
 	}
 	a.process.Sockets.Stopping()

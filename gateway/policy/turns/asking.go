@@ -35,6 +35,8 @@ func (ls *Lines) JoinToAsk(k Key, w *Waiter, terms Terms, due mono.Time) (joined
 		wait = l.leastWait(w, now)
 		if joined = now.Add(wait) < due; joined {
 			l.admit(w)
+			l.callAskers(now)
+			l.dismissLate(now)
 		}
 	})
 	return joined, wait
@@ -59,7 +61,7 @@ func (l *line) leastWait(w *Waiter, now mono.Time) time.Duration {
 		return closed
 	}
 	limit := float64(max(1, l.terms.Rate.N))
-	windows := math.Floor(l.order.ahead(w, &l.terms) / limit)
+	windows := math.Floor(l.order.ahead(w, &l.terms, now) / limit)
 	return closed + l.terms.refill(windows*limit)
 }
 
@@ -119,6 +121,14 @@ func (w *Waiter) Yield() {
 		l.order.uncharge(w)
 		w.state = Waiting
 		l.order.add(w)
+	})
+}
+
+// Expire is Leave for a waiter whose limiter has no units before its client's deadline. It counts as giving up at that time.
+func (w *Waiter) Expire(deadline mono.Time) {
+	w.line.run(func(l *line, now mono.Time) {
+		w.tenant.noteLeaver(deadline.Sub(w.Arrived), now)
+		l.withdraw(w, now)
 	})
 }
 

@@ -26,5 +26,5 @@
 // time that it was away, because at a scarce rate that would last for seconds. While most of a tenant's waiters give up, its
 // newest request goes first.
 //
-// Each operation takes logarithmic time in the number of waiters, except for a change of rate.
+// Each operation takes logarithmic time in the number of waiters, except for a change of rate and a shutdown.
 package turns

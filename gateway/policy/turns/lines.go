@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/base/mono"
@@ -38,7 +39,7 @@ type State uint8
 const (
 	Waiting   State = iota
 	Called          // it has its units, or may ask for them
-	Displaced       // a more deserving request has taken its place
+	Displaced       // a more deserving request has taken its place, or a shutdown leaves it no time
 	Ended
 )
 
@@ -66,7 +67,10 @@ type Waiter struct {
 }
 
 // Lines has the lines that are in use. The zero value is empty. It is safe for concurrent use, as are its waiters.
-type Lines struct{ shards [64]shard }
+type Lines struct {
+	shards  [64]shard
+	stopsAt atomic.Int64 // See StopsAt.
+}
 
 type shard struct {
 	mu    sync.Mutex
@@ -83,6 +87,7 @@ type line struct {
 	order   order
 	members int // waiters that have not ended
 	numbers uint64
+	stopsAt mono.Time // See Lines.StopsAt.
 
 	schedule // See schedule.go.
 	asking   // See asking.go.
@@ -117,6 +122,7 @@ func (ls *Lines) open(k Key, terms Terms, f func(l *line, now mono.Time)) {
 	if l == nil {
 		l = newLine(terms)
 		l.shard, l.key = s, k
+		l.stopsAt = ls.StopsAt()
 		if s.lines == nil {
 			s.lines = map[Key]*line{}
 		}
@@ -195,17 +201,33 @@ func (w *Waiter) State() State {
 	return w.state
 }
 
-// Leave ends the stay of a request that is not sent. gaveUp says that its client has left. It reports whether the bucket may
-// refund the turn that w has booked. Otherwise that turn belongs to others, and a refund would sell it twice.
+// Leave ends the stay of a request that is not sent. gaveUp says that its client has left, or has run out of time.
+// It reports whether the bucket may refund the turn that w has booked. Otherwise that turn belongs to others, and a refund
+// would sell it twice.
 func (w *Waiter) Leave(gaveUp bool) (mayRefund bool) {
 	w.line.run(func(l *line, now mono.Time) { mayRefund = l.leave(w, gaveUp, now) })
 	return mayRefund
 }
 
 func (l *line) leave(w *Waiter, gaveUp bool, now mono.Time) (mayRefund bool) {
-	switch {
-	case w.state == Ended:
+	if w.state == Ended {
 		return false
+	}
+	hasPassed := w.state == Called && !w.asks
+	switch waited := now.Sub(w.Arrived); {
+	case gaveUp && (!hasPassed || w.lostTimeInLine(now)):
+		w.tenant.noteLeaver(waited, now)
+	case !gaveUp && waited > w.tenant.timeout: // An earlier refusal says nothing about the client's patience.
+		w.tenant.noteStayer(waited)
+	}
+	return l.withdraw(w, now)
+}
+
+// withdraw ends the stay of a request that is not sent, and passes on what it holds.
+func (l *line) withdraw(w *Waiter, now mono.Time) (mayRefund bool) {
+	switch {
+	case w.state == Displaced:
+		mayRefund = w.turn != nil && w.turn.isVoid
 	case w.state == Waiting:
 		l.order.remove(w)
 		mayRefund = l.takeBackTurn(w)
@@ -214,11 +236,6 @@ func (l *line) leave(w *Waiter, gaveUp bool, now mono.Time) (mayRefund bool) {
 		l.order.uncharge(w)
 	case w.state == Called && !l.isAsked:
 		mayRefund = l.takeBackUnits(w, now)
-	}
-	if waited := now.Sub(w.Arrived); gaveUp {
-		w.tenant.noteLeaver(waited, now)
-	} else if waited > w.tenant.timeout { // An earlier refusal says nothing about the client's patience.
-		w.tenant.noteStayer(waited)
 	}
 	l.end(w)
 	return mayRefund
@@ -235,12 +252,16 @@ func (l *line) finish(w *Waiter, gaveUp bool, now mono.Time) {
 	}
 	switch took := now.Sub(w.Arrived); {
 	case !gaveUp:
-		l.noteService(now.Sub(w.calledAt))
 		w.tenant.noteStayer(took)
-	case w.calledAt.Sub(w.Arrived) >= took/4: // Otherwise the client has left because of the server.
+	case w.lostTimeInLine(now):
 		w.tenant.noteLeaver(took, now)
 	}
 	l.end(w)
+}
+
+// lostTimeInLine reports whether the line took much of a called request's time. Otherwise its client gave up because of the server.
+func (w *Waiter) lostTimeInLine(now mono.Time) bool {
+	return w.calledAt.Sub(w.Arrived) >= now.Sub(w.Arrived)/4
 }
 
 func (l *line) end(w *Waiter) {

@@ -250,9 +250,13 @@ func (o *order) backlogOf(c shaping.Class) int64 {
 }
 
 // ahead estimates the units that are served before a newcomer, if nobody else comes or leaves.
-func (o *order) ahead(w *Waiter, terms *Terms) float64 {
+func (o *order) ahead(w *Waiter, terms *Terms, now mono.Time) float64 {
+	var overtaken int64
+	if t := o.tenantOf(w.Class); t != nil && t.isGivingUp(now) {
+		overtaken = t.units
+	}
 	if !terms.Fair {
-		return float64(o.units)
+		return float64(o.units - overtaken)
 	}
 	higher := 0.0
 	for _, b := range o.bands[:w.Class.Band] {
@@ -260,23 +264,23 @@ func (o *order) ahead(w *Waiter, terms *Terms) float64 {
 			higher += float64(b.units)
 		}
 	}
-	own := o.bands[w.Class.Band].ahead(w)
+	own := o.bands[w.Class.Band].ahead(w, overtaken)
 	if terms.Aging > 0 {
 		higher = min(higher, (own+float64(w.Units))*openEvery)
 	}
 	return higher + own
 }
 
-// ahead is the same within a band, which may be nil. Of many tenants, it takes a sample.
-func (b *band) ahead(w *Waiter) float64 {
+// ahead is the same within a band, which may be nil. w overtakes so many units of its own tenant. Of many tenants, it takes a sample.
+func (b *band) ahead(w *Waiter, overtaken int64) float64 {
 	if b.waiting() == 0 {
 		return 0
 	}
 	start, own := b.virtual, 0.0
 	mine := b.tenants[w.Class.Flow]
 	if mine != nil {
-		start = max(start, mine.start) + mine.backlog()
-		own = float64(mine.units)
+		own = float64(mine.units - overtaken)
+		start = max(start, mine.start) + own/mine.weight
 	}
 	all := b.byStart.items
 	stride := 1 + len(all)/scanned

@@ -23,8 +23,6 @@ type schedule struct {
 	spare int64    // sum over saved
 	held  int64    // spare, and the units of all turns
 	lent  int64    // units of running requests whose surplus may come back
-
-	service time.Duration // low estimate of the time from a request's turn to its end
 }
 
 type turn struct {
@@ -34,6 +32,7 @@ type turn struct {
 	number   uint64
 	rate     limiter.Rate // under which at was found
 	position int
+	isVoid   bool // whether it comes too late for a shutdown, and so is not in the line
 }
 
 type saving struct {
@@ -60,15 +59,15 @@ func (l *line) hasPlace(w *Waiter) bool {
 }
 
 // Join adds w to a bucket's line, with the time of the turn that it has booked, or 0 after HasPlace.
-// It returns false if that place is gone, or if w would probably miss its client's deadline. A leaky bucket can't take back a
-// turn once the next one is booked, so its line keeps the turn instead, and displaces w.
+// It returns false if that place is gone, or if w's turn would come after its client's deadline. A leaky bucket can't take back
+// a turn once the next one is booked, so its line keeps the turn instead, and displaces w.
 func (ls *Lines) Join(k Key, w *Waiter, terms Terms, booked, deadline mono.Time) (joined bool) {
 	ls.open(k, terms, func(l *line, now mono.Time) { joined = l.join(w, booked, deadline, now) })
 	return joined
 }
 
 func (l *line) join(w *Waiter, booked, deadline, now mono.Time) bool {
-	missesDeadline := deadline != mono.Never && l.expectedTurn(w, booked, now).Add(l.service) >= deadline
+	missesDeadline := deadline != mono.Never && l.expectedTurn(w, booked, now) >= deadline
 	if booked == 0 && (missesDeadline || !l.hasPlace(w)) {
 		return false
 	}
@@ -78,10 +77,7 @@ func (l *line) join(w *Waiter, booked, deadline, now mono.Time) bool {
 	l.admit(w)
 	if booked != 0 {
 		w.turn = &turn{at: booked, units: w.Units, owner: w, number: w.number, rate: l.terms.Rate}
-		l.turns.add(w.turn)
-		l.latest = w.turn
-		l.lastAt = max(l.lastAt, booked)
-		l.held += w.Units
+		l.addTurn(w.turn)
 	}
 	if missesDeadline {
 		l.displace(w)
@@ -89,7 +85,19 @@ func (l *line) join(w *Waiter, booked, deadline, now mono.Time) bool {
 	for l.terms.Fair && l.order.units > l.held {
 		l.displace(l.order.worst())
 	}
+	l.dismissLate(now)
 	return true
+}
+
+func (l *line) addTurn(t *turn) {
+	if l.isTooLate(t.at) {
+		t.isVoid = true
+		return
+	}
+	l.turns.add(t)
+	l.latest = t
+	l.lastAt = max(l.lastAt, t.at)
+	l.held += t.units
 }
 
 func (l *line) displace(w *Waiter) {
@@ -103,7 +111,7 @@ func (l *line) expectedTurn(w *Waiter, booked, now mono.Time) mono.Time {
 	if booked != 0 {
 		coming += float64(w.Units)
 	}
-	lacking := l.order.ahead(w, &l.terms) + float64(w.Units-l.spare)
+	lacking := l.order.ahead(w, &l.terms, now) + float64(w.Units-l.spare)
 	if lacking <= 0 {
 		return now
 	}
@@ -113,12 +121,6 @@ func (l *line) expectedTurn(w *Waiter, booked, now mono.Time) mono.Time {
 		return min(expected, booked)
 	}
 	return expected
-}
-
-// noteService follows a faster request at once and slower ones gradually, so that a slow path refuses no call to a fast one.
-func (l *line) noteService(took time.Duration) {
-	const most = time.Second // A stream's duration says nothing about the time to its first byte.
-	l.service = min(took, l.service+(min(took, most)-l.service)/8)
 }
 
 // serveTurns hands out the turns that have come. Each is judged at its own time, so that a late timer loses none.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"time"
 
 	"weir/balancer"
 	"weir/gateway"
@@ -61,6 +62,9 @@ func (p *Proxy) Unready() string { return cmp.Or(p.gateway.Unready(), p.unready(
 
 // Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving.
 func (p *Proxy) Leave() { p.gateway.Leave() }
+
+// BeginShutdown refuses the requests that would still wait at a rate limit when the timeout ends.
+func (p *Proxy) BeginShutdown(timeout time.Duration) { p.gateway.Policies.ShutDownWithin(timeout) }
 
 // Run implements component.Component.
 func (p *Proxy) Run(ctx context.Context) { p.gateway.Run(ctx) }

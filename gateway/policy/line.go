@@ -266,6 +266,15 @@ func (b *Bill) finishLines() {
 // GaveUp says that the client has left, or has run out of time, before its response. Call it before Settle or Refund.
 func (b *Bill) GaveUp() { b.gaveUp = true }
 
+// chargeTenant tells the line of use at that the request has cost n units.
+func (b *Bill) chargeTenant(at int, n int64) {
+	for _, p := range b.places {
+		if p.at == at {
+			p.Settle(n)
+		}
+	}
+}
+
 // shareSurplus offers the line of use at what the request doesn't need at a cost of n, because a bucket with waiters can't take
 // that back. It returns the units that the limiter is to charge the request, for itself and for others.
 func (b *Bill) shareSurplus(at int, n int64) int64 {

@@ -60,34 +60,38 @@ func withCrowd(t *testing.T, policies string, f func(c *crowd)) {
 
 func (c *crowd) send(a ask) {
 	a.sent = time.Now()
-	c.all.Go(func() {
-		r := (&call{method: "GET", path: "/", fields: map[string]string{"x-tenant": a.tenant, "x-request-timeout": a.timeout, "x-cost": a.cost}}).request(c.Registry)
-		r.Priority = a.priority
-		b := new(Bill)
-		v := b.Charge(c.current.Load().anyRoute, r, a)
-		if !v.Refuses() && b.IsPaced() {
-			stall := a.stall - time.Since(c.began)
-			time.Sleep(stall)
-			poolDue := mono.Now().Add(a.poolWait)
-			v = b.KeepApart(Spacing{IsLate: stall > 0, PoolDue: func() mono.Time { return poolDue }}, a)
-		}
-		got := result{ask: a, reason: v.Reason, at: time.Since(c.began), took: time.Since(a.sent)}
-		if !v.Refuses() {
-			time.Sleep(min(a.work, clienttimeout.Deadline(r).Sub(mono.Now())))
-			b.Begin(200, nil)
-			if a.Gone() || mono.Now() >= clienttimeout.Deadline(r) {
-				b.GaveUp()
-				got.reason = verdict.ClientGone
-			}
-			b.End(0)
-		}
-		b.Settle(mono.Now())
-		b.Reset()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.results = append(c.results, got)
-	})
+	c.all.Go(func() { c.run(a) })
 	time.Sleep(time.Nanosecond) // The request has its place before the next one comes.
+}
+
+// run takes one request through its limits.
+func (c *crowd) run(a ask) verdict.Reason {
+	r := (&call{method: "GET", path: "/", fields: map[string]string{"x-tenant": a.tenant, "x-request-timeout": a.timeout, "x-cost": a.cost}}).request(c.Registry)
+	r.Priority = a.priority
+	b := new(Bill)
+	v := b.Charge(c.current.Load().anyRoute, r, a)
+	if !v.Refuses() && b.IsPaced() {
+		stall := a.stall - time.Since(c.began)
+		time.Sleep(stall)
+		poolDue := mono.Now().Add(a.poolWait)
+		v = b.KeepApart(Spacing{IsLate: stall > 0, PoolDue: func() mono.Time { return poolDue }}, a)
+	}
+	got := result{ask: a, reason: v.Reason, at: time.Since(c.began), took: time.Since(a.sent)}
+	if !v.Refuses() {
+		time.Sleep(min(a.work, clienttimeout.Deadline(r).Sub(mono.Now())))
+		b.Begin(200, nil)
+		if a.Gone() || mono.Now() >= clienttimeout.Deadline(r) {
+			b.GaveUp()
+			got.reason = verdict.ClientGone
+		}
+		b.End(0)
+	}
+	b.Settle(mono.Now())
+	b.Reset()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.results = append(c.results, got)
+	return got.reason
 }
 
 // flood sends each of the requests at a rate.
@@ -478,5 +482,70 @@ func TestShutdownLeavesARefusalOverTheLimit(t *testing.T) {
 		c.send(ask{})
 		c.send(ask{})
 		expect(t, "429", len(c.ended(verdict.Limited)), 1)
+	})
+}
+
+// Each call costs 200 units, and x-cost has its estimate.
+const estimated = `limit: 2000, cost: 'int(request.headers["x-cost"])', settle: "200", action: queue, max_wait: 10s, order: fair`
+
+// keepBusy runs clients that each send their next request when they have a response.
+func (c *crowd) keepBusy(clients int, length time.Duration, a ask) {
+	for range clients {
+		c.all.Go(func() {
+			for time.Since(c.began) < length {
+				a := a
+				a.sent = time.Now()
+				if c.run(a) != verdict.Pass {
+					time.Sleep(time.Second)
+				}
+			}
+		})
+	}
+}
+
+func TestFairQueueSharesSettledCosts(t *testing.T) {
+	const length = 50 * time.Second
+	for _, algorithm := range []string{"token_bucket, burst: 6000", "leaky_bucket, burst: 20000", "sliding_window", "fixed_window"} {
+		for _, test := range []struct {
+			gold, free string // estimates
+			work       time.Duration
+			isFlood    bool
+		}{
+			{"256", "1000", 200 * time.Millisecond, false}, {"256", "1000", 2 * time.Second, true},
+			{"200", "10", 2 * time.Second, false}, {"1000", "20", 200 * time.Millisecond, true},
+		} {
+			withCrowd(t, "[{name: p, "+estimated+", algorithm: "+algorithm+"}]", func(c *crowd) {
+				gold, free := ask{tenant: "gold", cost: test.gold, work: test.work}, ask{tenant: "free", cost: test.free, work: test.work}
+				if test.isFlood {
+					c.flood(12, length, gold, free)
+				} else {
+					c.keepBusy(25, length, gold)
+					c.keepBusy(25, length, free)
+				}
+				golds, all := len(c.served("gold", 20, length.Seconds())), len(c.served("", 20, length.Seconds()))
+				expectBetween(t, fmt.Sprint(algorithm, test, ": gold's percentage"), 100*golds/all, 70, 80)
+			})
+		}
+	}
+}
+
+func TestQuietTenantStaysPromptBesideWrongEstimates(t *testing.T) {
+	for _, estimate := range []string{"2000", "20"} {
+		withCrowd(t, "[{name: p, burst: 6000, "+estimated+"}]", func(c *crowd) {
+			c.keepBusy(30, 40*time.Second, ask{tenant: "flood", cost: estimate, work: time.Second})
+			time.Sleep(15 * time.Second)
+			c.flood(1, 20*time.Second, ask{tenant: "quiet", cost: "200"})
+			prompt := slices.DeleteFunc(c.served("quiet", 0, 60), func(r result) bool { return r.took > 1500*time.Millisecond })
+			expectBetween(t, "prompt beside estimates of "+estimate, len(prompt), 18, 20)
+		})
+	}
+}
+
+func TestHighEstimatesRefuseNoDeadline(t *testing.T) {
+	withCrowd(t, `[{name: p, limit: 1000, burst: 2000, cost: "1000", settle: "100", action: queue, max_wait: 30s}]`, func(c *crowd) {
+		c.keepBusy(10, 40*time.Second, ask{work: 100 * time.Millisecond})
+		time.Sleep(15 * time.Second)
+		c.flood(1, 20*time.Second, ask{tenant: "hurried", timeout: "3"})
+		expect(t, "served", len(c.served("hurried", 0, 60)), 20)
 	})
 }

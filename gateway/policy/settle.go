@@ -354,6 +354,7 @@ func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
 // correctStep changes what the use i has spent to n units.
 func (b *Bill) correctStep(i int, n int64, now mono.Time) {
 	if b.places != nil {
+		b.chargeTenant(i, n)
 		n = b.shareSurplus(i, n)
 	}
 	n += min(b.uses[i].donated, math.MaxInt64-n)

@@ -116,3 +116,26 @@ policies: [{name: vendor, limit: 1, action: queue, max_wait: 30s}]
 		t.Errorf("the exit code is %d, want 0", code)
 	}
 }
+
+func TestFairQueueSharesSettledCostsInACluster(t *testing.T) {
+	t.Parallel()
+	const settle, end = 4 * time.Second, 10 * time.Second
+	var gateways []entrance
+	for _, w := range harness.StartFleet(t, 2, nil, `backpressure: {queue: {by: user}}
+policies: [{name: tokens, scope: cluster, limit: 10000, burst: 6000, cost: 'int(request.headers["x-estimate"])', settle: "200",
+  action: queue, max_wait: 5s, order: fair}]`).Nodes {
+		gateways = append(gateways, entrance{addr: w.Addr("web")})
+	}
+	c := &crowd{patience: 10 * time.Second}
+	estimates := []string{"50", "200", "1000"}
+	for _, estimate := range estimates {
+		fields := []string{"X-User: " + estimate, "X-Estimate: " + estimate}
+		c.asks = append(c.asks, ask{who: estimate, fields: fields, rate: constantly(40), to: gateways})
+	}
+	c.run(end)
+	for _, estimate := range estimates {
+		if got := c.goodput(settle, end, estimate) / c.goodput(settle, end); !(got >= 0.25 && got <= 0.42) {
+			t.Errorf("the tenant that estimates %s units got %s of the calls, want about a third", estimate, share(got))
+		}
+	}
+}

@@ -26,5 +26,9 @@
 // time that it was away, because at a scarce rate that would last for seconds. While most of a tenant's waiters give up, its
 // newest request goes first.
 //
+// If costs are estimates, a tenant is charged the expected cost at the turn: the estimate, scaled by how its recent requests have
+// settled. Waiter.Settle replaces that with the real cost. The correction leaves a credit of at most the request's estimate, and a
+// debt of at most the larger of Terms.Lends and one window's limit.
+//
 // Each operation takes logarithmic time in the number of waiters, except for a change of rate and a shutdown.
 package turns

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -563,5 +564,49 @@ func BenchmarkLine(b *testing.B) {
 				step()
 			}
 		})
+	}
+}
+
+func TestSettledCostLeavesBoundedCreditAndDebt(t *testing.T) {
+	for _, test := range []struct {
+		name           string
+		estimate, cost int64
+		want           string
+	}{
+		{"exact", 1, 1, "babababababababa"},
+		{"too low", 1, 4, "bbbbabababababab"},
+		{"far too low", 1, math.MaxInt64, "bbbbbbbbbbababab"},
+		{"too high", 5, 1, "babababababababa"},
+	} {
+		b := newBench(Terms{Fair: true, Lends: 10})
+		first := b.waiter('a')
+		first.Units = test.estimate
+		b.join(first, b.now, mono.Never, b.now)
+		b.served(1)
+		b.book(strings.Repeat("ba", 20))
+		b.settle(first, test.cost)
+		if got := b.served(len(test.want)); got != test.want {
+			t.Errorf("after an estimate that is %s, the order is %s, want %s", test.name, got, test.want)
+		}
+	}
+}
+
+func TestManyHighEstimatesEarnNoLargeCredit(t *testing.T) {
+	b := newBench(Terms{Fair: true, Lends: 100})
+	var running []*Waiter
+	for range 20 {
+		w := b.waiter('a')
+		w.Units = 3
+		b.join(w, b.now, mono.Never, b.now)
+		running = append(running, w)
+	}
+	b.served(1)
+	b.book(strings.Repeat("a", 20))
+	for _, w := range running {
+		b.settle(w, 1)
+	}
+	b.book("b")
+	if got := b.served(5); !strings.Contains(got, "b") {
+		t.Errorf("the order is %s, want the newcomer after at most one estimate's worth of turns", got)
 	}
 }

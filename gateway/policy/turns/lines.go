@@ -57,6 +57,7 @@ type Waiter struct {
 	tenant           *tenant
 	inTenant, inBand *list.Element
 	charge           charge
+	cost             int64 // its settled cost, or 0
 	calledAt         mono.Time
 
 	turn       *turn // the one that it has booked, or nil
@@ -83,11 +84,12 @@ type line struct {
 	key   Key
 	timer *time.Timer // nil until it is needed
 
-	terms   Terms
-	order   order
-	members int // waiters that have not ended
-	numbers uint64
-	stopsAt mono.Time // See Lines.StopsAt.
+	terms    Terms
+	order    order
+	members  int // waiters that have not ended
+	numbers  uint64
+	accuracy accuracy  // of all tenants' estimates
+	stopsAt  mono.Time // See Lines.StopsAt.
 
 	schedule // See schedule.go.
 	asking   // See asking.go.
@@ -189,7 +191,7 @@ func (w *Waiter) become(s State) {
 }
 
 func (l *line) call(w *Waiter, now mono.Time) {
-	l.order.serve(w)
+	l.order.serve(w, w.expectedCost(&l.terms))
 	w.calledAt = now
 	w.become(Called)
 }
@@ -250,6 +252,7 @@ func (l *line) finish(w *Waiter, gaveUp bool, now mono.Time) {
 	if w.state == Ended {
 		return
 	}
+	l.learnCost(w)
 	switch took := now.Sub(w.Arrived); {
 	case !gaveUp:
 		w.tenant.noteStayer(took)

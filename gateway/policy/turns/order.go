@@ -165,15 +165,16 @@ func (o *order) agedBelow(highest int, aging time.Duration, now mono.Time) (firs
 
 // charge is what serving a request has changed in an order.
 type charge struct {
+	units     float64
 	rank      uint64 // its tenant's earlier one
 	wasOpen   bool
 	wasClosed bool
 }
 
-// serve takes w out, and charges its tenant and its band.
-func (o *order) serve(w *Waiter) {
+// serve takes w out, and charges its band, and its tenant for so many units.
+func (o *order) serve(w *Waiter, units float64) {
 	b, t := o.bands[w.Class.Band], w.tenant
-	w.charge = charge{rank: t.rank, wasOpen: int(w.Class.Band) > o.highest()}
+	w.charge = charge{units: units, rank: t.rank, wasOpen: int(w.Class.Band) > o.highest()}
 	switch {
 	case w.charge.wasOpen:
 		o.closed = 0
@@ -184,7 +185,7 @@ func (o *order) serve(w *Waiter) {
 		w.charge.wasClosed = true
 	}
 	b.virtual = max(b.virtual, t.start)
-	t.start += float64(w.Units) / t.weight
+	t.start += units / t.weight
 	t.rank = o.nextRank()
 	b.byStart.fix(t)
 	o.remove(w)
@@ -199,7 +200,7 @@ func (o *order) uncharge(w *Waiter) {
 	} else if w.charge.wasClosed {
 		o.closed = max(0, o.closed-1)
 	}
-	t.start -= float64(w.Units) / t.weight
+	t.start -= w.charge.units / t.weight
 	t.rank = min(t.rank, w.charge.rank)
 	b.byStart.fix(t)
 }
@@ -280,7 +281,7 @@ func (b *band) ahead(w *Waiter, overtaken int64) float64 {
 	mine := b.tenants[w.Class.Flow]
 	if mine != nil {
 		own = float64(mine.units - overtaken)
-		start = max(start, mine.start) + own/mine.weight
+		start = max(start, mine.start) + own*mine.accuracy.ratio()/mine.weight
 	}
 	all := b.byStart.items
 	stride := 1 + len(all)/scanned
@@ -288,7 +289,7 @@ func (b *band) ahead(w *Waiter, overtaken int64) float64 {
 	for i := 0; i < len(all); i += stride {
 		if t := all[i]; t != mine && t.start <= start {
 			first := float64(waiterAt(t.waiters.Front()).Units)
-			others += min(float64(t.units), max(first, (start-t.start)*t.weight))
+			others += min(float64(t.units), max(first, (start-t.start)*t.weight/t.accuracy.ratio()))
 		}
 	}
 	return min(float64(b.units), own+others*float64(stride))

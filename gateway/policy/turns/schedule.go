@@ -111,7 +111,11 @@ func (l *line) expectedTurn(w *Waiter, booked, now mono.Time) mono.Time {
 	if booked != 0 {
 		coming += float64(w.Units)
 	}
-	lacking := l.order.ahead(w, &l.terms, now) + float64(w.Units-l.spare)
+
+	// The unused parts of estimates come back, from the waiters ahead and from running requests.
+	ahead := l.order.ahead(w, &l.terms, now)
+	surplus := (ahead + float64(l.lent)) * max(0, 1-l.accuracy.ratio())
+	lacking := ahead - surplus + float64(w.Units-l.spare)
 	if lacking <= 0 {
 		return now
 	}

@@ -23,6 +23,8 @@ type tenant struct {
 	waiters list.List // of *Waiter, the oldest first
 	units   int64     // sum over its waiters
 
+	accuracy accuracy
+
 	byStart, byBacklog int           // positions in the band's rankings
 	idle               *list.Element // place in the band's idle list, or nil
 

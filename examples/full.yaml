@@ -623,7 +623,7 @@ policies:                       # limits; a request is charged to every policy t
 #    host_memory: 90%           # memory usage of the whole machine, without the page cache; off by default, and wrong if it stays high without traffic
 #  load_shedding:               # refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed
 #    shedding_rate: 0.1         # how quickly shedding ramps up above the threshold and down below it; higher values react faster but oscillate more. 0 disables shedding
-#    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low; critical is never shed
+#    priority_levels: [{level: 1, multiplier: 0.1}, {level: 2, multiplier: 0.5}, {level: 3, multiplier: 1}] # high, normal, low, shed together; by default, one after the other
 #  concurrency:                 # limits the number of in-flight requests per pool
 #    algorithm: gradient        # fixed (default): connections.max per endpoint. gradient, vegas and aimd impose no further limit until the server is full
 #    min: 8                     # minimum concurrency limit; omit it to let the limit fit a smaller server. Ignored by fixed

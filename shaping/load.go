@@ -161,6 +161,8 @@ type Load struct {
 	Burst bool    // the queue may still empty by itself, so it is no reason to shed
 	Parts [Signals]Part
 
+	Waiting [Bands]int // requests in the pool's queue; the caller sets it for a Shedder
+
 	Network    Part
 	Endpoints  Part
 	HostCPU    Part

@@ -29,35 +29,46 @@ import (
 // below the target. A full queue hides the real demand, so steps grow while it stays over its limit. An idle signal hides the real
 // capacity, so x is ½, and ¼ after 0.8 s. A queue counts as idle from its second empty tick.
 //
-// Each band is shed with probability min(0.99, q·multiplier), with q chosen to yield pass. So at least 1 % of every band reaches
-// the queue. The mix of bands is inferred from the rejections, which spares admitted requests a counter. Rejecting costs CPU too,
-// so CPU alone sheds at most four requests in five, whatever their bands.
+// With InOrder, the lowest band is shed first; see shed_order.go. Otherwise each band is shed with probability q·multiplier, with
+// q chosen to yield pass, and the mix of bands is inferred from the rejections. At least 1 % of every band reaches the queue.
+// Rejecting costs CPU too, so CPU alone sheds at most four requests in five, whatever their bands.
 //
 // shed_sim_test.go offers 1.1 to 10 times its capacity to a server for 1,000 requests a second. It runs at 98 % or more, with waits
 // of 40 to 60 ms for a limit of 50. Shedding settles in 0.5 to 2.5 s, and ends within 2 s of the overload. At four times capacity,
 // the additive rule leaves waits of 0.1 to 1 s.
 type Shedder struct {
-	odds  [Bands]atomic.Uint32 // of being shed, in 2^-32
-	share atomic.Uint64        // Share, as bits
-	_     [64]byte             // what all read is not on a cache line with what all write
-	shed  [Bands]atomic.Uint64
+	odds    [Bands]atomic.Uint32 // of being shed, in 2^-32
+	share   atomic.Uint64        // Share, as bits
+	inOrder atomic.Bool          // copy of config.InOrder
+	counts  atomic.Bool          // whether offered is counted
+	_       [64]byte             // what all read is not on a cache line with what all write
+	shed    [Bands]atomic.Uint64
+	offered [Bands]atomic.Uint64
 
 	mu      sync.Mutex // of all that follows; never taken by Shed
 	config  ShedConfig
 	started bool
 	at      mono.Time
-	depth   float64 // -ln of the share that passes
-	delay   float64 // of the queue at the last tick, in seconds
-	boost   float64 // by what the steps have grown while the queue stays beyond its limit
-	idle    float64 // ticks in a row in which there was nothing to do
+	depth   float64          // -ln of the share that passes
+	trends  [Bands]loadTrend // the load as each band sees it; that of Low is the whole load
 	mix     [Bands]bandMix
 	byCPU   bool // whether CPU is the cause, and no other signal calls for more than maxOddsByCPU
+}
+
+// loadTrend is what the control remembers of the load.
+type loadTrend struct {
+	delay float64 // of the queue at the last tick, in seconds
+	boost float64 // by what the steps have grown while the queue stays beyond its limit
+	idle  float64 // ticks in a row in which there was nothing to do
 }
 
 // bandMix is what was shed of a band and at what odds, as moving sums over the last ticks: their ratio is how many came a tick.
 type bandMix struct {
 	counted    uint64 // of Shedder.shed
 	shed, odds float64
+
+	offered  uint64  // last value of Shedder.offered
+	arrivals float64 // moving sum of its increases
 }
 
 const (
@@ -86,7 +97,10 @@ var maxDepth = -math.Log1p(-maxOdds)
 
 // NewShedder returns a shedder that sheds nothing yet.
 func NewShedder(c ShedConfig) (*Shedder, error) {
-	s := &Shedder{boost: 1}
+	s := new(Shedder)
+	for b := range s.trends {
+		s.trends[b].boost = 1
+	}
 	return s, s.Reshape(c)
 }
 
@@ -98,16 +112,21 @@ func (s *Shedder) Reshape(c ShedConfig) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.config = c
+	s.inOrder.Store(c.InOrder)
 	if c.Rate == 0 {
 		s.depth = 0
 	}
+	s.counts.Store(c.InOrder && s.depth > 0)
 	s.publishLocked()
 	return nil
 }
 
-// Shed reports whether to refuse a request of this band, and counts it if so; roll is a random number. One atomic load, one atomic add on a refusal, no
-// allocation. Critical is never shed.
+// Shed reports whether to refuse a request of this band, and counts it if so; roll is a random number. It writes nothing while the load is low,
+// and never allocates. Critical is never shed.
 func (s *Shedder) Shed(b Band, roll uint32) bool {
+	if s.counts.Load() {
+		s.offered[b].Add(1)
+	}
 	if roll >= s.odds[b].Load() {
 		return false
 	}
@@ -136,7 +155,13 @@ func (s *Shedder) Tick(now mono.Time, l *Load) {
 		m.counted = n
 	}
 	gain := min(maxGain, gainOfRate*s.config.Rate)
-	s.depth = max(0, min(maxDepth, s.depth+gain*ticks*s.excessLocked(l, ticks)))
+	s.countArrivalsLocked(keep)
+	if s.config.InOrder {
+		s.depth = s.depthInOrderLocked(l, gain, ticks)
+		s.counts.Store(s.depth > 0 || l.Level >= s.config.Threshold)
+	} else {
+		s.depth = max(0, min(maxDepth, s.depth+gain*ticks*s.excessLocked(&s.trends[Low], l, ticks)))
+	}
 	s.noteCauseLocked(l)
 	s.publishLocked()
 }
@@ -158,7 +183,7 @@ func (s *Shedder) noteCauseLocked(l *Load) {
 }
 
 // excessLocked is ln x of the worst signal.
-func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
+func (s *Shedder) excessLocked(t *loadTrend, l *Load, ticks float64) float64 {
 	worst, known := math.Inf(-1), false
 	aim := s.config.Threshold + (1-s.config.Threshold)*-math.Expm1(-s.depth)
 	for signal, p := range l.All() {
@@ -167,12 +192,12 @@ func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
 		}
 		known = true
 		if l.Burst && signal != Endpoints { // a pool's other signals all measure queues
-			s.delay = l.Parts[QueueDelay].Value
+			t.delay = l.Parts[QueueDelay].Value
 			worst = max(worst, leastExcess)
 			continue
 		}
 		if signal == QueueDelay {
-			worst = max(worst, s.queueLocked(p, aim, ticks))
+			worst = max(worst, t.queueExcess(p, aim, ticks))
 			continue
 		}
 		x := min(math.Ln2, max(leastExcess, math.Log(p.Raw/aim))) // the last reading, for the control smooths by itself
@@ -185,24 +210,24 @@ func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
 		return -0.3 // blind. Rather too much passes than nothing
 	}
 	if worst > leastExcess {
-		s.idle = 0
+		t.idle = 0
 		return worst
 	}
-	if s.idle += ticks; s.idle > idleTicks {
+	if t.idle += ticks; t.idle > idleTicks {
 		return 2 * worst
 	}
 	return worst
 }
 
-// queueLocked is ln x of the queue.
-func (s *Shedder) queueLocked(p Part, aim, ticks float64) float64 {
-	last := s.delay
+// queueExcess is ln x of the queue.
+func (t *loadTrend) queueExcess(p Part, aim, ticks float64) float64 {
+	last := t.delay
 	slope := (p.Value - last) / (ticks * shedEvery.Seconds())
-	s.delay = p.Value
+	t.delay = p.Value
 	if p.Load > 1 && slope > -draining {
-		s.boost = min(100, s.boost*1.3)
+		t.boost = min(100, t.boost*1.3)
 	} else {
-		s.boost = 1
+		t.boost = 1
 	}
 	if p.Value == 0 && last == 0 {
 		return leastExcess
@@ -210,7 +235,7 @@ func (s *Shedder) queueLocked(p Part, aim, ticks float64) float64 {
 		return leastExcess / 4 // once may be luck
 	}
 	off := p.Value * (1 - aim/p.Load) / settleIn
-	x := math.Log1p(max(-0.5, slope)) + max(-0.5, min(1.5, off*s.boost))
+	x := math.Log1p(max(-0.5, slope)) + max(-0.5, min(1.5, off*t.boost))
 	if off < 0 {
 		return min(0, x)
 	}
@@ -238,6 +263,10 @@ func (s *Shedder) weightsLocked() (w [Bands]float64) {
 
 // publishLocked sets the odds: it looks for the q at which the share that passes is the one wanted.
 func (s *Shedder) publishLocked() {
+	if s.config.InOrder {
+		s.publishInOrderLocked()
+		return
+	}
 	pass, w := math.Exp(-s.depth), s.weightsLocked()
 	low, high, all := 0.0, 0.0, 0.0
 	for b, m := range s.config.Multipliers {
@@ -301,11 +330,16 @@ type ShedStats struct {
 	Share float64        // see Shedder.Share
 	Odds  [Bands]float64 // of being shed, by band
 	Shed  [Bands]uint64  // requests
+
+	InOrder bool `json:",omitzero"` // see ShedConfig
+	Counts  bool `json:",omitzero"` // whether the shedder needs to know the arrivals
 }
 
 // Stats returns a snapshot, which may straddle a tick.
 func (s *Shedder) Stats() (st ShedStats) {
 	st.Share = s.Share()
+	st.InOrder = s.inOrder.Load()
+	st.Counts = s.counts.Load()
 	for b := range st.Odds {
 		st.Odds[b] = float64(s.odds[b].Load()) / math.MaxUint32
 		st.Shed[b] = s.shed[b].Load()
@@ -318,6 +352,9 @@ type ShedConfig struct {
 	Threshold   float64        // load in (0,1] at which shedding starts; higher wastes less but reacts later
 	Rate        float64        // in [0,1]: how fast; 0 sheds nothing
 	Multipliers [Bands]float64 // by band, in [0,1]; that of Critical is 0
+
+	// Whether a band is shed only once the lower ones have reached the cap. Release 0.9.0 ignores it, and uses Multipliers.
+	InOrder bool `json:",omitzero"`
 }
 
 // Validate checks c. Its errors use the configuration's key names.

@@ -154,6 +154,9 @@ func (sc scene) run(t *testing.T, c control) (o outcome) {
 				r[QueueDelay].Value = q.Standing.Seconds()
 			}
 			l := m.Tick(mono.Time(ticked*1e9), &r)
+			for b := range s.queue {
+				l.Waiting[b] = len(s.queue[b])
+			}
 			c.Tick(mono.Time(ticked*1e9), &l)
 			if ticked > from+0.05 && ticked < to+0.05 {
 				o.goodput += s.work / simSeats / (to - from)

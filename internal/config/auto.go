@@ -163,5 +163,11 @@ func (k *checker) givenOver(given map[string]bool) map[string]bool {
 			delete(given, path)
 		}
 	}
+	if k.gives("load_shedding") {
+		delete(given, PriorityLevelsKey)
+		if k.given("load_shedding.priority_levels[0]") {
+			given[PriorityLevelsKey] = true
+		}
+	}
 	return given
 }

@@ -12,7 +12,7 @@ import (
 	"weir/internal/config/yamltree"
 )
 
-// usualLevels are the priority levels of a file that gives none.
+// usualLevels are the nominal priority levels of a file that gives none. They are part of its hash.
 var usualLevels = []PriorityLevel{{1, 0.1}, {2, 0.5}, {3, 1}}
 
 // Bounds on backpressure.

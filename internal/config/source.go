@@ -57,13 +57,16 @@ func singleValues(t reflect.Type, path string) map[string]*field {
 	return all
 }
 
-// givenKeys returns those of overridable that a tree sets.
+// givenKeys returns those of overridable that a tree sets, and PriorityLevelsKey if it does.
 func givenKeys(root *yaml.Node, auto map[string]bool) map[string]bool {
 	keys := map[string]bool{}
 	for key := range overridable {
 		if _, given := yamltree.Locate(root, key); given && !auto[key] {
 			keys[key] = true
 		}
+	}
+	if _, given := yamltree.Locate(root, PriorityLevelsKey+"[0]"); given {
+		keys[PriorityLevelsKey] = true
 	}
 	return keys
 }

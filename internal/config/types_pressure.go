@@ -41,8 +41,11 @@ const AutoQueueDelay Duration = -1
 // LoadShedding is how requests are shed.
 type LoadShedding struct {
 	SheddingRate   Ratio           `yaml:"shedding_rate" default:"0.1" min:"0" max:"1" doc:"how quickly shedding ramps up above the threshold and down below it; higher values react faster but oscillate more. 0 disables shedding"`
-	PriorityLevels []PriorityLevel `yaml:"priority_levels" doc:"how strongly each priority is shed; unlisted levels are not shed. Default: 0.1 for high, 0.5 for normal, 1 for low"`
+	PriorityLevels []PriorityLevel `yaml:"priority_levels" auto:"listed" doc:"how strongly each priority is shed. The listed levels are shed together, in proportion to their multipliers, and unlisted levels are not shed. With 'auto', a priority is shed only once the lower ones have reached the cap"`
 }
+
+// PriorityLevelsKey is the only list that accepts auto. An empty list is auto too.
+const PriorityLevelsKey = "backpressure.load_shedding.priority_levels"
 
 // PriorityLevel says how strongly a priority is shed.
 type PriorityLevel struct {

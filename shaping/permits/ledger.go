@@ -163,6 +163,8 @@ func (led *ledger) chooseSettings(now mono.Time) {
 			cmp.Compare(a.session.name, b.session.name),
 		)
 	}).settings
+	// Shedding in order needs every member's arrivals, which 0.9.0 doesn't report. The newer members then shed by themselves.
+	s.Shed.InOrder = !slices.ContainsFunc(led.holders, func(h *holder) bool { return !h.settings.Shed.InOrder })
 	ceiling := led.findCeiling(s.PerEndpoint)
 	if s != led.settings || ceiling != led.ceiling {
 		led.ceiling = ceiling

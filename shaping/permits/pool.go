@@ -142,6 +142,7 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 	p.shedder = shedder
 	if shedder != nil {
 		l.Shed = shedder.Stats().Shed
+		l.Offered = shedder.Offered()
 	}
 	if reflect.DeepEqual(l, p.load) {
 		return
@@ -381,7 +382,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 		p.noteDifferences(s, now)
 		p.lease.SetOverload(s.Overload, s.Spare)
 		p.lease.SetShortWait(shaping.ShortWait{All: !s.LongWait, Client: s.ShortWaitOf})
-		if p.shedder != nil {
+		if p.shedder != nil && p.shedder.CanFollow(s.Shedding) {
 			p.shedder.Follow(s.Shedding)
 		}
 		if s.Need != (predict.Need{}) {

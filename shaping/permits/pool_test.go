@@ -233,6 +233,33 @@ func TestSheddingGoesByTheFleetsPriorities(t *testing.T) {
 	})
 }
 
+func TestFleetShedsInOrder(t *testing.T) {
+	settings := fixed(20)
+	settings.Signals = shaping.LoadConfig{QueueDelay: 200 * ms, InFlight: shaping.InFlightAuto}
+	settings.Shed = shaping.ShedConfig{Threshold: 0.8, Rate: 0.1, InOrder: true}
+	settings.Shed.Multipliers = [shaping.Bands]float64{high: 0.1, normal: 0.5, low: 1}
+	simulate(t, 1, settings, ms, func(w *world) {
+		w.launch(3)
+		shed(w)
+		s := w.offer(queues, 20, flow{band: low, load: 0.8, work: usual, at: []int{1}}, flow{band: normal, load: 0.7, work: usual, at: []int{2}})
+		w.run(10 * time.Second)
+		s.measure(10 * time.Second)
+		if s.goodput() < 92 || s.flows[0].shed == 0 || s.flows[1].shed > 0 {
+			t.Errorf("goodput is %.1f %%, and %d low and %d normal requests are shed; want 92 %%, and only low ones",
+				s.goodput(), s.flows[0].shed, s.flows[1].shed)
+		}
+
+		// This is what 0.9.0 sends for the same file.
+		settings.Shed.InOrder = false
+		w.gateways[0].pool.Configure(settings, w.now())
+		w.run(2 * time.Second)
+		g := w.gateways[2]
+		if summary := g.pool.Summary(); g.shedder.CanFollow(summary.Shedding) || len(summary.Differing) > 0 {
+			t.Errorf("beside 0.9.0, got %+v and the differing gateways %v; want no order and none", summary.Shedding, summary.Differing)
+		}
+	})
+}
+
 func TestTenantsAreAddedUp(t *testing.T) {
 	simulate(t, 1, fixed(20), ms, func(w *world) {
 		w.launch(3)

@@ -96,6 +96,7 @@ func (s *Settings) queue() shaping.GateConfig {
 // Load is what a member measures of a pool by itself.
 type Load struct {
 	Shed      [shaping.Bands]uint64 `json:"shed"`                // requests that its shedder has picked, ever
+	Offered   [shaping.Bands]uint64 `json:"offered,omitzero"`    // see shaping.Shedder.Offered
 	Usable    int                   `json:"usable"`              // endpoints that can take requests; 0 if that is not known
 	Stranded  int                   `json:"stranded,omitzero"`   // its requests in flight at the other endpoints
 	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known

@@ -49,13 +49,14 @@ func (led *ledger) configureShedding() {
 	_ = led.shedder.Reshape(s.Shed)
 }
 
-// countShed tells the shedder what a member has shed between two reports, from which it infers the mix of priorities.
+// countShed tells the shedder what a member was offered and has shed between two reports, from which it infers the mix of priorities.
 func (led *ledger) countShed(before, after *Load) {
 	if before == nil || led.shedder == nil {
 		return
 	}
 	for b := range shaping.Band(shaping.Bands) {
-		led.shedder.Count(b, after.Shed[b]-min(after.Shed[b], before.Shed[b]))
+		offered := after.Offered[b] - min(after.Offered[b], before.Offered[b])
+		led.shedder.Count(b, offered, after.Shed[b]-min(after.Shed[b], before.Shed[b]))
 	}
 }
 
@@ -123,6 +124,7 @@ func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 	led.meter.SetTolerance(led.tolerance)
 	led.meter.SetEndpoints(led.utilization())
 	load := led.meter.Tick(now, &r)
+	load.Waiting = stats.Depth
 	led.shedder.Tick(now, &load)
 }
 
@@ -204,6 +206,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 // written returns s as a gateway of release d5005b3 would send it for the same file.
 func (s Settings) written() Settings {
 	s.Signals.AutoDelay = false
+	s.Shed.InOrder = false
 	s.TestLength = 0
 	s.Length = 0
 	s.LongWait = 0

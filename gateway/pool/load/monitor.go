@@ -16,6 +16,7 @@ import (
 	"weir/balancer"
 	"weir/internal/base/mono"
 	"weir/internal/config"
+	"weir/internal/config/resolved"
 	"weir/shaping"
 )
 
@@ -106,6 +107,7 @@ func Compile(conf *config.Config) (*Settings, error) {
 	}
 	if l := b.LoadShedding; l != nil {
 		s.shed = shaping.ShedConfig{Threshold: float64(b.LoadThreshold), Rate: float64(l.SheddingRate)}
+		s.shed.InOrder = resolved.ShedsInOrder(conf)
 		for band := shaping.High; band <= shaping.Low; band++ {
 			s.shed.Multipliers[band] = l.Multiplier(int(band))
 		}
@@ -242,7 +244,7 @@ func (m *Monitor) Tick(now mono.Time) {
 		r := p.readQueueLocked(&st, now)
 		r[shaping.Peers].Value = m.peers.mean(p.name, p.gauge.last().Own)
 		p.readEndpointsLocked(now)
-		l := p.tickLocked(now, &r)
+		l := p.tickLocked(now, &st, &r)
 		p.noteShedCause(&l, s.shed.Threshold)
 		if l.Level > worst {
 			worst, signal = l.Level, l.Worst.String()+" of "+p.name
@@ -257,7 +259,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	}
 	r[shaping.InFlight].Value = float64(requests)
 	r[shaping.Peers].Value = m.peers.mean(wholeNode, m.node.last().Own)
-	l := m.node.tick(now, &r)
+	l := m.node.tick(now, &r, [shaping.Bands]int{})
 	if l.Level > worst {
 		worst, signal = l.Level, l.Worst.String()
 	}

@@ -109,8 +109,9 @@ func (g *gauge) measure(now mono.Time, r *shaping.Readings) shaping.Load {
 	return l
 }
 
-func (g *gauge) tick(now mono.Time, r *shaping.Readings) shaping.Load {
+func (g *gauge) tick(now mono.Time, r *shaping.Readings, waiting [shaping.Bands]int) shaping.Load {
 	l := g.measure(now, r)
+	l.Waiting = waiting
 	if s := g.shedder.Load(); s != nil {
 		s.Tick(now, &l)
 	}

@@ -88,9 +88,13 @@ func (g *gauge) tolerate(t shaping.Tolerance) {
 	}
 }
 
-func (p *Pool) tickLocked(now mono.Time, r *shaping.Readings) shaping.Load {
-	if p.Shared() != nil {
-		return p.gauge.measure(now, r)
+func (p *Pool) tickLocked(now mono.Time, own *shaping.GateStats, r *shaping.Readings) shaping.Load {
+	if p.Shared() == nil {
+		return p.gauge.tick(now, r, own.Depth)
 	}
-	return p.gauge.tick(now, r)
+	// Beside 0.9.0, the coordinator sheds all priorities at once. This gateway then keeps the order by itself.
+	if fleet, s := p.fleet(), p.gauge.shedder.Load(); fleet != nil && s != nil && !s.CanFollow(fleet.Shedding) {
+		return p.gauge.tick(now, r, fleet.Depth)
+	}
+	return p.gauge.measure(now, r)
 }

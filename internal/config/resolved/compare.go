@@ -38,6 +38,9 @@ func hasSectionOf(conf *config.Config, k Key) bool {
 	if conf.Backpressure == nil {
 		return !strings.HasPrefix(k.name, "backpressure.")
 	}
+	if k.name == config.PriorityLevelsKey {
+		return conf.Backpressure.LoadShedding != nil
+	}
 	return conf.Backpressure.CircuitBreaker != nil || !strings.HasPrefix(k.name, "backpressure.circuit_breaker.")
 }
 

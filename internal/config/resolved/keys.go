@@ -3,6 +3,7 @@ package resolved
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"weir/internal/base/printable"
@@ -149,6 +150,19 @@ func (s *section) addQueueWait(isAuto bool, key string, p Pool) {
 	s.addAs(isAuto, key, cmp.Or(p.LongQueueWait, p.QueueWait), when(!isAuto || p.LongQueueWait > 0, rule))
 }
 
+// addPriorityLevels gives written levels no rule, because that would change the digest.
+func (s *section) addPriorityLevels(isAuto bool, levels []config.PriorityLevel) {
+	if isAuto {
+		s.addAs(true, config.PriorityLevelsKey, "low, then normal, then high", ", each once the lower ones have reached the cap")
+		return
+	}
+	var written []string
+	for _, l := range levels {
+		written = append(written, fmt.Sprintf("{level: %d, multiplier: %g}", l.Level, float64(l.Multiplier)))
+	}
+	s.addAs(false, config.PriorityLevelsKey, "["+strings.Join(written, ", ")+"]", "")
+}
+
 // pressureSection has the same keys whether or not conf has backpressure.
 func pressureSection(conf *config.Config) section {
 	s := section{name: "backpressure"}
@@ -159,6 +173,7 @@ func pressureSection(conf *config.Config) section {
 	plain := PoolOf(conf, &config.Pool{})
 	s.addQueueWait(p.autoWait, "backpressure.queue.max_wait", plain)
 	s.addAs(p.autoLength, "backpressure.queue.max_length", plain.QueueLength, "")
+	s.addPriorityLevels(ShedsInOrder(conf), p.LoadShedding.PriorityLevels)
 	const breaker = "backpressure.circuit_breaker."
 	b := p.CircuitBreaker
 	// A written threshold has no rule, because that would change the digest.

@@ -21,7 +21,7 @@ type pressure struct {
 }
 
 var defaultPressure = sync.OnceValue(func() *config.Backpressure {
-	b, err := config.ParseBackpressure([]byte("circuit_breaker: {}"))
+	b, err := config.ParseBackpressure([]byte("{circuit_breaker: {}, load_shedding: {}}"))
 	if err != nil {
 		panic("BUG: default backpressure: " + err.Error())
 	}
@@ -32,6 +32,7 @@ func pressureOf(conf *config.Config) pressure {
 	usual := defaultPressure()
 	p := pressure{Backpressure: *cmp.Or(conf.Backpressure, usual)}
 	p.CircuitBreaker = cmp.Or(p.CircuitBreaker, usual.CircuitBreaker)
+	p.LoadShedding = cmp.Or(p.LoadShedding, usual.LoadShedding)
 	omits := func(key string) bool { return !conf.Given("backpressure." + key) }
 	p.autoMin = omits("concurrency.min")
 	p.autoMax = omits("concurrency.max")
@@ -42,6 +43,9 @@ func pressureOf(conf *config.Config) pressure {
 	p.autoThreshold = omits("circuit_breaker.failure_threshold")
 	return p
 }
+
+// ShedsInOrder reports whether a priority is shed only once the lower ones have reached the cap.
+func ShedsInOrder(conf *config.Config) bool { return !conf.Given(config.PriorityLevelsKey) }
 
 // IsWritten reports whether conf sets a key such as backpressure.queue.max_wait.
 func IsWritten(conf *config.Config, path string) bool { return conf.Given(path) }
@@ -57,6 +61,7 @@ func IsNominal(path string, value json.RawMessage) bool {
 		return false
 	}
 	b.CircuitBreaker = cmp.Or(b.CircuitBreaker, defaultPressure().CircuitBreaker)
+	b.LoadShedding = cmp.Or(b.LoadShedding, defaultPressure().LoadShedding)
 	return reflect.DeepEqual(b.View(), defaultPressure().View())
 }
 

@@ -40,7 +40,10 @@ func applyBackpressure(l *Layer, conf *config.Config, changed texts) (*config.Co
 	for _, x := range l.all(Backpressure, changed) {
 		section[x.Name] = x.Text
 		if !bytes.HasPrefix(x.Text, []byte(writtenMark)) {
-			section[x.Name] = withoutDefaults(x.Name, x.Text, func(path string) bool { return !resolved.IsWritten(l.Base, path) })
+			section[x.Name] = withoutDefaults(x.Name, x.Text, func(path string) bool {
+				// Stored priority levels have no mark up to 0.9.0, and have always counted as written.
+				return path != config.PriorityLevelsKey && !resolved.IsWritten(l.Base, path)
+			})
 		}
 	}
 	if len(section) == 0 {

@@ -9,7 +9,9 @@ import (
 
 	"weir/gateway/relay/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/base/credential"
 	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 	"weir/internal/net/grpc"
 	"weir/internal/telemetry"
 	"weir/internal/telemetry/outcome"
@@ -20,6 +22,9 @@ import (
 
 // leastStall is the shortest pause in a response body that a client's departure is blamed on.
 const leastStall = 900 * time.Millisecond
+
+// maxCallerName bounds a caller's name in the status, because a token may choose it.
+const maxCallerName = 100
 
 // classify returns the outcome of a request that has ended, and its cause unless the client was served.
 func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
@@ -255,7 +260,28 @@ func (g *Gateway) showJudge(x *exchange, cause outcome.Cause, showsWork bool, we
 		}
 	}
 	x.locate(&e)
+	if cause.Reason == outcome.Unanswered {
+		e.CallerName = x.callerName(e.Proxy.IsValid() && e.Address == e.Claimed)
+	}
 	g.judge.Observe(&e)
+}
+
+// callerName names the caller that locate has identified, by a hash if the name is secret.
+func (x *exchange) callerName(isClaimed bool) string {
+	r := &x.request
+	kind, name := "client ", r.Network()
+	isSecret := r.Rules.HidesClient
+	switch {
+	case r.Caller.Name != "":
+		kind, name = "customer ", r.Caller.Name
+		isSecret = r.Rules.Secrets.Dimension("customer")
+	case isClaimed:
+		name = r.ClaimedClient().String()
+	}
+	if isSecret {
+		name = string(r.Rules.AppendHash(nil, name)[:credential.ShortHash])
+	}
+	return kind + printable.Cut(name, maxCallerName)
 }
 
 // noteStream shows the judge a client whose response has begun, if that may last for days.

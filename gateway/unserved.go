@@ -21,6 +21,9 @@ const fadeGroupsEvery = 30 * time.Second
 // Diagnoses returns the listeners and routes whose clients aren't being served, each with the cause.
 func (g *Gateway) Diagnoses() []outcome.Diagnosis { return g.judge.Diagnoses() }
 
+// ImpatientRoutes returns the routes on which only one client keeps giving up.
+func (g *Gateway) ImpatientRoutes() []string { return g.judge.ImpatientRoutes() }
+
 // PathGroups returns the path groups that have had requests in the last 30 seconds.
 func (g *Gateway) PathGroups() []outcome.GroupReport { return g.judge.Groups() }
 

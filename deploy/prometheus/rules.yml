@@ -41,11 +41,11 @@ groups:
               / (sum by (route) (rate(weir_http_requests_total[3m]) or -rate(weir_cache_requests_total{result=~"hit|stale"}[3m]))
                 - route:weir_refusals:rate3m > 0),
             1)
-      # Clients that cancel early say nothing about it either.
+      # Clients that cancel early say nothing about it either. Neither does one client that gives up while the others are served.
       - record: route:weir_http_unanswered:ratio_rate3m
         expr: |
           clamp_max(
-            sum by (route) (rate(weir_http_unanswered_total[3m]))
+            sum by (route) (rate(weir_http_unanswered_total[3m]) unless ignoring (pool) weir_http_impatient_client)
               / (sum by (route) (
                   rate(weir_http_requests_total[3m])
                     or -rate(weir_cache_requests_total{result=~"hit|stale"}[3m])

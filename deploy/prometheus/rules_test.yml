@@ -291,6 +291,12 @@ tests:
       - {series: 'weir_http_requests_total{route="search",code="4xx"}', values: 0+600x20}
       - {series: 'weir_http_abandoned_total{route="search"}', values: 0+600x20}
       - {series: 'weir_http_unanswered_total{route="search",pool="p"}', values: 0+20x20}
+      - {series: 'weir_http_requests_total{route="script",code="2xx",instance="a"}', values: 0+10x20}
+      - {series: 'weir_http_requests_total{route="script",code="4xx",instance="a"}', values: 0+120x20}
+      - {series: 'weir_http_abandoned_total{route="script",instance="a"}', values: 0+120x20}
+      - {series: 'weir_http_unanswered_total{route="script",pool="p",instance="a"}', values: 0+120x20}
+      - {series: 'weir_http_impatient_client{route="script",instance="a"}', values: 1x20}
+      - {series: 'weir_http_impatient_client{route="hung",instance="a"}', values: 1x20}
     alert_rule_test:
       - alertname: WeirRouteFailing
         eval_time: 10m

@@ -57,6 +57,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Gates, s.gates)
 	collect(s, src.Demands, s.demands)
 	collect(s, src.Pauses, s.pauses)
+	collect(s, src.ImpatientRoutes, s.impatientRoutes)
 	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, c.hashed, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
 	collect(s, src.PacingOverrides, s.pacingOverrides)

@@ -20,6 +20,7 @@ var (
 	httpFailures   = desc("http_failures_total", "Failed requests and gRPC calls, by reason: error_response (from an endpoint), no_response or gateway. Shed requests and fixed responses don't count.", "route", "reason")
 	httpAbandoned  = desc("http_abandoned_total", "Requests whose client left before the response began.", "route")
 	httpUnanswered = desc("http_unanswered_total", "Abandoned requests whose client had waited far longer than the route usually takes. Long polls don't count.", "route", "pool")
+	httpImpatient  = desc("http_impatient_client", "Set to 1 while only one client keeps giving up on a route, and other clients get responses on the same paths. Otherwise it is absent.", "route")
 	httpTooMany    = desc("http_too_many_requests_total", "Responses with status 429 or gRPC's RESOURCE_EXHAUSTED, by source: gateway, or an endpoint of the pool.", "route", "pool", "source")
 	httpWait       = desc("http_first_byte_seconds", "50th and 99th percentile of the wait for response headers on this gateway in the last 30 seconds, within 13%.", "route", "percentile")
 	latencyTarget  = desc("latency_target_requests_total", "Requests that had a latency target, by result: met, missed (late or failed), or refused (shed, or rejected by the pool's queue).", "route", "result")

@@ -5,6 +5,12 @@ import "weir/internal/telemetry/responses"
 // Abandon counts a request whose client left before the response began. Call it after Observe.
 func (r *Route) Abandon() { r.abandoned.Inc() }
 
+func (s sink) impatientRoutes(routes []string) {
+	for _, route := range routes {
+		s.gauge(httpImpatient, 1, route)
+	}
+}
+
 // responses sends what the clients of the given routes got. Counters are also sent at 0, or rate() would miss their first counts.
 func (s sink) responses(t *responses.Table, routes map[string]bool) {
 	for key, n := range t.Totals() {

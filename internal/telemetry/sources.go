@@ -27,6 +27,7 @@ type Sources struct {
 	Gates            func() []GateStats
 	Demands          func() []DemandStats
 	Pauses           func() []PauseStats
+	ImpatientRoutes  func() []string
 	Permits          func() []PermitStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats

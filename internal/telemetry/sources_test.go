@@ -25,12 +25,14 @@ func someSources() Sources {
 		Limiters: func() []LimiterStats {
 			return []LimiterStats{{Name: "tenant", Factor: 1.5, Shared: true, MayExceed: 7.5, Seen: 0.5, Stats: limiter.Stats{Keys: 5, Bytes: 400, Evictions: 2, Overflow: 1}}}
 		},
-		Sinks:     func() []SinkStats { return []SinkStats{{Name: "books", Pending: 2}} },
-		Usage:     func() UsageStats { return UsageStats{Payers: 3} },
-		Analytics: func() AnalyticsStats { return AnalyticsStats{Series: 4} },
-		Switches:  func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
-		Alerts:    func() map[string]int { return map[string]int{"journal": 1} },
-		Pauses:    func() []PauseStats { return []PauseStats{{Pool: "api", Pauses: 2, Left: 1500 * time.Millisecond}} },
+		Sinks:           func() []SinkStats { return []SinkStats{{Name: "books", Pending: 2}} },
+		Usage:           func() UsageStats { return UsageStats{Payers: 3} },
+		Analytics:       func() AnalyticsStats { return AnalyticsStats{Series: 4} },
+		Switches:        func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
+		Alerts:          func() map[string]int { return map[string]int{"journal": 1} },
+		ImpatientRoutes: func() []string { return []string{"v1"} },
+
+		Pauses: func() []PauseStats { return []PauseStats{{Pool: "api", Pauses: 2, Left: 1500 * time.Millisecond}} },
 		Gates: func() []GateStats {
 			g := GateStats{Pool: "api", GateStats: shaping.GateStats{Limit: 20, InFlight: 20, Flows: 2, Delay: 30 * time.Millisecond}}
 			g.Depth[shaping.Low] = 7

@@ -51,6 +51,8 @@ func noticeKind(f outcome.Diagnosis) *finding.Kind {
 		return finding.PathRefusing
 	case f.IsRefusal:
 		return finding.RouteRefusing
+	case f.IsOneClient:
+		return finding.ImpatientClient
 	case f.IsOnePath:
 		return finding.PathFailing
 	}

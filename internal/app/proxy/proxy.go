@@ -91,6 +91,7 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	s.Pools = func() []balancer.PoolStats { return gw.Snapshot().Pools.Stats() }
 	s.Demands = func() []telemetry.DemandStats { return gw.Snapshot().Pools.DemandStats() }
 	s.Gates = func() []telemetry.GateStats { return gw.Snapshot().Pools.GateStats() }
+	s.ImpatientRoutes = gw.ImpatientRoutes
 	s.Pauses = func() []telemetry.PauseStats { return gw.Snapshot().Pools.PauseStats() }
 	s.Permits = p.permitStats
 	s.PacingOverrides = func() []telemetry.OverrideStats { return gw.Snapshot().Shaping.OverrideStats() }

@@ -128,6 +128,10 @@ var (
 		Name: "path_failing", Title: "Route [{route}] has a failing path",
 		Severity: Notice, Area: "pools", Page: "routes",
 	})
+	ImpatientClient = declare(Kind{
+		Name: "impatient_client", Title: "Route [{route}] has an impatient client",
+		Severity: Notice, Area: "pools", Page: "routes",
+	})
 	ErrorsTolerated = declare(Kind{
 		Name: "errors_tolerated", Title: "Route [{route}] is failing",
 		Severity: Notice, Area: "pools", Page: "routes",

@@ -51,9 +51,9 @@ type failing struct {
 
 func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
 
-// step takes the next record, and returns nil unless too many requests or clients keep failing.
-func (w *errorWatch) step(r *record, tolerated float64) *failing {
-	f := w.findFailing(r, tolerated)
+// step takes the next record, and returns nil unless too many requests or clients keep failing. excused may be nil.
+func (w *errorWatch) step(r *record, tolerated float64, excused *impatient) *failing {
+	f := w.findFailing(r, tolerated, excused)
 	// An outage must not make its clients look small, and neither must a night with nothing but health checks.
 	isTroubled := !w.isExcused && float64(r.failures()) > tolerated*float64(r.callers.requests)
 	if f != nil || isTroubled {
@@ -69,14 +69,18 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 	return nil
 }
 
-func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
+func (w *errorWatch) findFailing(r *record, tolerated float64, excused *impatient) *failing {
 	failures, requests := w.slide(r)
 	w.isExcused = false
 	if failures < few {
 		return nil
 	}
 	sum := w.window.counts()
-	v := w.newVote(&sum, r.step)
+	if excused != nil && failures-int(sum.gaveUp.requestsOf(excused.id)) < few {
+		w.isExcused = true
+		return nil
+	}
+	v := w.newVote(&sum, r.step, excused)
 	share := v.share(w.window)
 	bad := slices.DeleteFunc(slices.Clone(w.window), func(r *record) bool { return v.share(window{r}) <= tolerated })
 	// Some clients leave the slowest requests of a healthy route, so departures must be beyond chance.
@@ -174,7 +178,7 @@ type vote struct {
 	isSmall          func(id uint32) bool // whether a client may fail unreported
 }
 
-func (w *errorWatch) newVote(sum *counts, now int) (v vote) {
+func (w *errorWatch) newVote(sum *counts, now int, excused *impatient) (v vote) {
 	// One client's short timeout is its own matter, unless many of the route's requests or most of a group's get no answer.
 	v.countsDepartures = sum.gaveUp.count() > 1 || float64(sum.gaveUp.requests) > loneDepartureShare*float64(sum.callers.requests)
 	for group, g := range w.window.failingGroups() {
@@ -190,6 +194,9 @@ func (w *errorWatch) newVote(sum *counts, now int) (v vote) {
 	failsAsMany := half <= latest.failures() && latest.failures() <= floodFactor*half
 	isReplaced := hasHalved && failsAsMany
 	v.isSmall = func(id uint32) bool {
+		if excused.is(id) {
+			return true
+		}
 		if w.usualSteps < lastingSteps {
 			return sum.callers.shareOf(id) < smallShare
 		}

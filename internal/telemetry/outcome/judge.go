@@ -41,18 +41,20 @@ type Judge struct {
 
 // result is what a step has found. It is immutable.
 type result struct {
-	findings []Diagnosis
-	proxies  []netip.Addr
-	steps    []map[Place]*tally // events of the last reportSteps
+	findings  []Diagnosis
+	impatient []string
+	proxies   []netip.Addr
+	steps     []map[Place]*tally // events of the last reportSteps
 }
 
 // watch follows a listener, a route, or one pool of a route's split.
 type watch struct {
-	errors   errorWatch
-	floor    floorWatch
-	refusals refusalWatch
-	paths    pathWatches
-	seen     int // latest step with an event or a finding
+	errors     errorWatch
+	floor      floorWatch
+	impatience impatienceWatch
+	refusals   refusalWatch
+	paths      pathWatches
+	seen       int // latest step with an event or a finding
 
 	hasFinding bool
 	changedAt  time.Time // change that came just before the finding, or zero
@@ -75,6 +77,9 @@ func New() *Judge {
 
 // Diagnoses returns what the last step has found. Don't change the result.
 func (j *Judge) Diagnoses() []Diagnosis { return j.latest.Load().findings }
+
+// ImpatientRoutes returns the routes on which only one client keeps giving up. Don't change the result.
+func (j *Judge) ImpatientRoutes() []string { return j.latest.Load().impatient }
 
 // Step judges the events since the last step.
 func (j *Judge) Step(c Context) {
@@ -99,9 +104,10 @@ func (j *Judge) Step(c Context) {
 	maps.DeleteFunc(j.watches, func(_ Place, w *watch) bool { return j.now-w.seen > memorySteps })
 	maps.DeleteFunc(j.proxies, func(_ netip.Addr, seen int) bool { return j.now-seen > minute })
 	j.latest.Store(&result{
-		findings: s.findings,
-		proxies:  slices.Collect(maps.Keys(j.proxies)),
-		steps:    appendLatest(j.latest.Load().steps, tallies, reportSteps),
+		findings:  s.findings,
+		impatient: s.impatient,
+		proxies:   slices.Collect(maps.Keys(j.proxies)),
+		steps:     appendLatest(j.latest.Load().steps, tallies, reportSteps),
 	})
 }
 
@@ -136,6 +142,7 @@ type step struct {
 	strays    clients         // see background
 	explained map[string]bool // reasons that a listener's finding names
 	findings  []Diagnosis
+	impatient []string // see Judge.ImpatientRoutes
 }
 
 func (s *step) judge(place Place, r *record) {
@@ -144,7 +151,7 @@ func (s *step) judge(place Place, r *record) {
 	if place.Route == "" {
 		found = s.judgeListener(w, r)
 	} else {
-		found = s.judgeRoute(w, r, place.Pool)
+		found = s.judgeRoute(w, r, place)
 	}
 	if found != nil && !w.hasFinding {
 		w.changedAt = time.Time{}
@@ -168,11 +175,12 @@ func (s *step) judge(place Place, r *record) {
 			IsNotice: found.isNotice || s.Tolerated >= 1,
 			QuietFor: time.Duration(s.now-found.last) * StepLength,
 		},
-		IsRefusal:  found.source.Kind == Refusal,
-		IsOnePath:  found.isOnePath,
-		Reason:     found.source.Reason,
-		Pool:       found.source.Pool,
-		CalledPool: found.source.CalledPool,
+		IsRefusal:   found.source.Kind == Refusal,
+		IsOnePath:   found.isOnePath,
+		IsOneClient: found.isOneClient,
+		Reason:      found.source.Reason,
+		Pool:        found.source.Pool,
+		CalledPool:  found.source.CalledPool,
 	})
 }
 
@@ -198,13 +206,19 @@ func (s *step) judgeListener(w *watch, r *record) *statement {
 	return describeRefusals(cmp.Or(lost, idle))
 }
 
-func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
-	f := w.errors.step(r, s.Tolerated)
+func (s *step) judgeRoute(w *watch, r *record, place Place) *statement {
+	lone := w.impatience.step(r, s.Tolerated)
+	f := w.errors.step(r, s.Tolerated, lone)
+	var notice *statement
 	var lost *refusing
-	if pool == "" {
+	if place.Pool == "" {
 		whole := w.refusals.step(r, background{Judge: s.Judge, unrouted: s.unrouted, strays: s.strays})
 		lost = cmp.Or(whole, w.paths.step(r, background{Judge: s.Judge}))
-		if abandoned := w.floor.step(r); abandoned != nil && f == nil {
+		if lone != nil && lone.isLasting {
+			notice = describeImpatient(lone)
+			s.impatient = append(s.impatient, place.Route)
+		}
+		if abandoned := w.floor.step(r); abandoned != nil && f == nil && lone == nil {
 			return describeGivingUp(abandoned)
 		}
 		if f == nil && lost == nil && s.Tolerated < 1 {
@@ -219,7 +233,7 @@ func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
 		w.errors.window = nil
 	}
 	if lost == nil || s.explained[lost.cause.Reason] {
-		return nil
+		return notice
 	}
 	return describeRefusals(lost)
 }

@@ -4,6 +4,7 @@
 //
 //   - Do too many of a route's requests or clients keep getting errors or no response? (errors.go)
 //   - Do nearly all of a route's clients give up, whatever is usual for it? (floor.go)
+//   - Is it only one client that gives up, while the others get responses? (impatient.go)
 //   - Have refusals replaced most of the clients or requests that a listener or a route was serving? (refusals.go)
 //
 // Clients are sampled, so memory doesn't grow with their number. The package does no I/O and reads no clock.
@@ -50,6 +51,8 @@ type Event struct {
 	Proxy   netip.Addr // address that the limits saw, if that claims to forward for another
 	Claimed uint32     // ID of that other address
 
+	CallerName string // caller as the status may show it; only for the reason Unanswered
+
 	Wait      time.Duration // wait for the response; 0 if it was not measured
 	Due       time.Duration // wait from which the route's responses are overdue, if the client has left
 	Weight    int           // number of requests that it stands for; 0 is 1
@@ -87,9 +90,10 @@ type Finding = struct {
 // Diagnosis is a finding with its cause. Finding is a released type, so it can't get these fields.
 type Diagnosis = struct {
 	Finding
-	IsRefusal  bool   // whether the clients are refused, instead of failing
-	IsOnePath  bool   // whether the rest of the route works
-	Reason     string // see Cause
-	Pool       string // see Cause
-	CalledPool string // see Cause
+	IsRefusal   bool   // whether the clients are refused, instead of failing
+	IsOnePath   bool   // whether the rest of the route works
+	IsOneClient bool   // whether only one client gives up
+	Reason      string // see Cause
+	Pool        string // see Cause
+	CalledPool  string // see Cause
 }

@@ -55,7 +55,11 @@ func (r *recorder) flush(b *batch) {
 			t.route = e.Route
 		}
 		t.giveUps.add(e)
-		if e.Kind == Departure && e.Wait < r.due(e) {
+		isCancellation := e.Kind == Departure && e.Wait < r.due(e)
+		if e.Reason == Unanswered && (e.Wait >= floorWait || !isCancellation) {
+			t.leavers.add(e)
+		}
+		if isCancellation {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
 		} else {
 			t.add(e)

@@ -24,6 +24,7 @@ type statement struct {
 	first, last                    int               // steps
 	source                         Cause
 	isNotice, isOnePath            bool
+	isOneClient                    bool
 }
 
 func (s *statement) summary(place Place, changedAt time.Time) string {
@@ -88,6 +89,20 @@ func describeGivingUp(f *givingUp) *statement {
 	}
 	s.cause, s.advice = f.cause.explain()
 	return s
+}
+
+func describeImpatient(c *impatient) *statement {
+	return &statement{
+		symptom:     "has one client that keeps giving up",
+		cause:       cmp.Or(c.name, "that client") + " disconnects before the response arrives",
+		extent:      fmt.Sprintf("It abandoned %d requests in the last minute, while other clients got responses", c.departures),
+		advice:      "Raise that client's timeout",
+		groups:      slices.DeleteFunc(c.groups, func(g pathgroup.Group) bool { return g == *pathgroup.Other }),
+		first:       c.steps[0].step,
+		last:        c.steps[len(c.steps)-1].step,
+		isNotice:    true,
+		isOneClient: true,
+	}
 }
 
 // describeRefusals returns nil for nil.

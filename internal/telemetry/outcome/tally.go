@@ -23,6 +23,7 @@ type tally struct {
 	causes  map[Cause]*clients // by address
 	groups  map[pathgroup.Group]*groupTally
 	proxies map[netip.Addr]*proxyTally
+	leavers leavers
 }
 
 // counts is the part of a tally that is cheap to merge.
@@ -37,6 +38,7 @@ type counts struct {
 type groupTally struct {
 	served, failed, refused clients
 	answers, others         latency.Counts // waits of the served requests, and of the failed ones
+	answered                twoCallers     // callers that the application has served; merge leaves it out
 }
 
 // proxyTally is the requests that one address claims to forward.
@@ -109,6 +111,9 @@ func (g *groupTally) add(e *Event) {
 	default:
 		g.served.add(e.Address, e.Weight)
 		waits = &g.answers
+		if e.ShowsWork {
+			g.answered.add(e.Caller)
+		}
 	}
 	if e.Wait > 0 {
 		latency.Add(waits, e.Wait, e.Weight)

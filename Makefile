@@ -121,9 +121,9 @@ test-long: ### long simulations and measurements: fleets, overload, accuracy, ba
 	$(call suites,long)
 	TEST_LONG=1 $(GO) -C tests/grpc test -run '^TestLongCalls$$' -count 1
 
-robustness: ### real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
+robustness: ### real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1; RUN=Protection picks tests)
 	@$(DEPS) fleet
-	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test ./tests/robustness -count 1 -timeout 0 -v
+	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test ./tests/robustness -run '$(RUN)' -count 1 -timeout 0 -v
 
 rehearsal: ### a seeded day of a real site beside nginx, about 3 min a seed (SEEDS=20, the first is SEED=1)
 	@$(DEPS) rehearsal

@@ -38,6 +38,10 @@ const (
 	fleetTests = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease|` +
 		`LongUpgradeSharesUnscopedLimits|AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`
+
+	// The fleet suite runs these seeds of this test, and the long suite the first 30.
+	protectionTest  = `^TestProtectionAgainstNone$`
+	protectionSeeds = "1 2 3"
 )
 
 // longPackages hold nothing but long simulations.
@@ -164,6 +168,10 @@ func findSuites() (map[string][]job, error) {
 	rehearsal.env = []string{"REHEARSALS=2", "SEED=7"} // Seed 8 has both gradient and Redis.
 	fleet := blackbox("-run=" + fleetTests)
 	fleet.env = []string{need.LongVariable + "=1"}
+	fixedSeeds := robustness("1", "-run="+robustnessTests+"|"+protectionTest, "-parallel=5")
+	fixedSeeds.env = append(fixedSeeds.env, "PROTECTION_SEEDS="+protectionSeeds)
+	operations := robustness("3", "-skip="+protectionTest, fleetPerCore)
+	protections := robustness("30", "-run="+protectionTest)
 	longBlackbox := blackbox("-run="+longTests, "-timeout=2h") // They take about an hour on two cores.
 	fasthttp := blackbox("-run=" + connectionTests)
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
@@ -184,8 +192,8 @@ func findSuites() (map[string][]job, error) {
 		"race":       {unitTests(raced, "-race", "-short", "-skip="+propertyTests)},
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+slowSimulations+"|"+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTest + "|" + arm64Test)},
-		"fleet":      {fleet, robustness("1", "-run="+robustnessTests, "-parallel=4")},
-		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, robustness("3", fleetPerCore)},
+		"fleet":      {fleet, fixedSeeds},
+		"long":       {longBlackbox, {packages: simulations}, simulated, counts, owners, operations, protections},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
 		"install":    {install},

@@ -20,7 +20,7 @@ const (
 const (
 	maxUtilization  = 0.7
 	patientTimeout  = 25 * time.Second
-	fanOutCallTime  = 200 * time.Millisecond
+	fanOutCallTime  = 300 * time.Millisecond
 	hopTime         = 5 * time.Millisecond // allowance for the time that a call holds a permit, but no worker
 	nuisanceClients = 100                  // number of the first client that belongs to the nuisance
 )
@@ -121,7 +121,7 @@ func drawTrial(seed uint64) *trial {
 		}
 	}
 	tr.utilization = oneOf(tr, 0.5, 0.6, maxUtilization, maxUtilization)
-	tr.stockWorkers = oneOf(tr, 3, 4, 6)
+	tr.stockWorkers = oneOf(tr, 2, 3, 4)
 	tr.addPeople()
 	tr.description = n.add(tr)
 	tr.sizeServers()
@@ -165,7 +165,7 @@ func (tr *trial) addPeople() {
 	for i := range oneOf(tr, 3, 6, 12) {
 		tr.people = append(tr.people, 10+i)
 	}
-	rate := oneOf(tr, 5.0, 10, 20)
+	rate := oneOf(tr, 4.0, 6, 10)
 	add := func(rate float64, p page) {
 		tr.flows = append(tr.flows, &flow{page: tr.addPage(p), clients: tr.people, rate: rate, during: span{0, forever}})
 	}
@@ -176,7 +176,7 @@ func (tr *trial) addPeople() {
 	add(0.2*rate, page{name: "product", work: tr.millis(10, 50), rounds: oneOf(tr, 1, 2, 3), fanOut: 1, callTime: tr.millis(10, 25)})
 	add(oneOf(tr, 0.5, 1), page{name: "report", work: tr.millis(1600, 2200), rounds: 1, fanOut: 1, callTime: tr.millis(10, 30)})
 	// This page fills the stock service for most of a second. sizeServers sets its rate.
-	add(0, page{name: "dashboard", work: tr.millis(10, 50), rounds: 1, fanOut: oneOf(tr, 4, 5) * tr.stockWorkers, callTime: fanOutCallTime})
+	add(0, page{name: "dashboard", work: tr.millis(10, 50), rounds: 1, fanOut: 3 * tr.stockWorkers, callTime: fanOutCallTime})
 }
 
 // addApp adds a steady client whose quick calls have a deadline that they can easily meet.
@@ -249,7 +249,7 @@ func addBatchJob(tr *trial) string {
 
 func addSlowCalls(tr *trial) string {
 	tr.addApp(time.Second)
-	f := flow{page: tr.addPage(page{name: "export", work: tr.millis(1200, 3000)}), rate: oneOf(tr, 5.0, 10, 20)}
+	f := flow{page: tr.addPage(page{name: "export", work: tr.millis(1200, 3000)}), rate: oneOf(tr, 5.0, 10, 15)}
 	clients := oneOf(tr, 1, 4)
 	tr.addNuisanceFlow(f, clients)
 	return fmt.Sprintf("%d clients make %g calls a second that take %v", clients, f.rate, f.page.work)

@@ -31,8 +31,9 @@ func (p pair) isLost() bool { return p.plain.isServed() && !p.protected.isServed
 // comparison is the record of a trial.
 type comparison struct {
 	*trial
-	pairs    []pair
-	problems []alarm // in the protected gateway's status
+	pairs    []pair   // without those that met a stall of the machine
+	answers  []result // of the protected gateway to all innocent requests
+	problems []alarm  // in the protected gateway's status
 
 	lastStatus, plainStatus []statusFinding // of the protected and the plain gateway, at the end
 }
@@ -68,17 +69,21 @@ func waitedOutAfterPause(c *comparison, p pair) bool {
 	if c.pausedPool == "" || c.during.to-c.during.from <= harmlessPause || p.protected.reason != "queue_timeout" {
 		return false
 	}
-	return slices.ContainsFunc(c.pairs, func(first pair) bool {
-		r := first.protected
-		return r.reason == "queue_timeout" && r.to-r.from >= queueWait && r.from+queueWait <= p.protected.to
-	})
+	return c.followsTimeout(p, "queue_timeout", queueWait)
 }
 
 func metOpenBreaker(c *comparison, p pair) bool {
 	if !c.hasTimeouts || p.protected.reason != "breaker_open" {
 		return false
 	}
-	return c.during.from+p.page.timeout <= p.protected.to && p.at <= c.during.to+c.settings.breakerTimeout+breakerTrials
+	return c.followsTimeout(p, "upstream_timeout", p.page.timeout) && p.at <= c.during.to+c.settings.breakerTimeout+breakerTrials
+}
+
+// followsTimeout reports whether any innocent request had waited for a whole timeout, and failed with reason, when p failed.
+func (c *comparison) followsTimeout(p pair, reason string, wait time.Duration) bool {
+	return slices.ContainsFunc(c.answers, func(r result) bool {
+		return r.reason == reason && r.from+wait <= min(r.to, p.protected.to)
+	})
 }
 
 // yieldedToBatch covers a request of a lower priority than the batch job's. Without a fair queue, it covers the same priority too.

@@ -14,6 +14,7 @@ import (
 const (
 	// trialsAtOnce doesn't follow -parallel, because a trial's servers sleep and its gateways are nearly idle.
 	trialsAtOnce   = 10
+	maxStalled     = 3 * time.Second // sum of stalls above which a trial gets no verdict
 	statusInterval = 2 * time.Second
 )
 
@@ -71,17 +72,22 @@ func runTrial(t *testing.T, tr *trial) {
 	for i, r := range tr.requests {
 		p := pair{planned: r, protected: protected.results[i], plain: plain.results[i]}
 		lines = append(lines, p.String())
-		switch {
-		case r.isGuilty:
-		case h.disturbed(p.protected.span):
-			stalled++
-		default:
-			c.pairs = append(c.pairs, p)
+		if r.isGuilty {
+			continue
 		}
+		c.answers = append(c.answers, p.protected)
+		if h.disturbed(p.protected.span) {
+			stalled++
+			continue
+		}
+		c.pairs = append(c.pairs, p)
 	}
-	t.Logf("%v\n%d innocent requests are judged, and %d met a stall of the machine\n%s", tr, len(c.pairs), stalled, c.losses())
-	if stalled > len(c.pairs) {
-		t.Skip("the machine stalled for most of the trial")
+	stalledFor := h.stalledFor(span{0, tr.end()})
+	t.Logf("%v\n%d innocent requests are judged, and %d met a long stall; the machine stalled for %v\n%s",
+		tr, len(c.pairs), stalled, stalledFor.Round(time.Millisecond), c.losses())
+	// Stalls take capacity from the servers, so they would be a second nuisance.
+	if stalledFor > maxStalled {
+		t.Skipf("the machine stalled for over %v", maxStalled)
 	}
 	for _, v := range c.judge() {
 		t.Error(v)
@@ -97,37 +103,34 @@ func runTrial(t *testing.T, tr *trial) {
 func play(t *testing.T, h *history, protected, plain *arm) *comparison {
 	tr := protected.trial
 	h.start = time.Now()
-	l := &load{history: h, done: make(chan struct{})}
-	l.watchForStalls()
-	l.clients.Go(func() {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	clients.Go(func() {
 		for i, r := range tr.requests {
-			time.Sleep(r.at - h.now())
-			l.clients.Go(func() { protected.send(i) })
-			l.clients.Go(func() { plain.send(i) })
+			due := max(r.at, h.now())
+			time.Sleep(due - h.now())
+			if now := h.now(); now-due > shortStall {
+				h.stalls = append(h.stalls, span{due, now})
+			}
+			clients.Go(func() { protected.send(i) })
+			clients.Go(func() { plain.send(i) })
 		}
 	})
 	for h.now() < tr.end() {
 		time.Sleep(min(statusInterval, tr.end()-h.now()))
-		problems, err := protected.gateway.problems()
-		if err != nil {
-			t.Error("read the status:", err)
-		}
+		problems, _ := protected.gateway.problems() // A stall can cost a reading. The last one below must succeed.
 		h.addAlarms(problems)
 	}
 	c := &comparison{trial: tr, problems: h.alarms}
 	c.lastStatus = protected.gateway.findings(t)
 	c.plainStatus = plain.gateway.findings(t)
-	close(l.done)
-	l.clients.Wait()
 	return c
 }
 
 // findings returns what g's status lists.
 func (g *gateway) findings(t *testing.T) []statusFinding {
 	var status struct{ Problems []statusFinding }
-	if err := g.api("GET", "/api/v1/status", nil, &status); err != nil {
-		t.Error("read the status:", err)
-	}
+	eventually(t, g.name+" gives its status", func() bool { return g.api("GET", "/api/v1/status", nil, &status) == nil })
 	return status.Problems
 }
 

@@ -18,6 +18,8 @@
 //
 // The file overload has a run in which the fleet shares the permits of an overloaded server, with its own invariants.
 //
+// The files that begin with protection compare a gateway that has protections with one that has none, while the servers have room.
+//
 // The file rehearsal plays a day of a whole site. The files that begin with site have its fleet, application, clients and invariants.
 //
 // README.md says how to run the suite and how to add to it.

@@ -28,6 +28,7 @@ import (
 	"weir/gateway/relay/spool"
 	"weir/gateway/relay/tunnel"
 	"weir/gateway/request/blocklist"
+	"weir/gateway/request/servicecall"
 	"weir/gateway/rls"
 	"weir/gateway/transform/recode"
 	"weir/gateway/verdict"
@@ -84,6 +85,7 @@ type Gateway struct {
 	files     fileWatch
 	judge     *outcome.Judge
 	groups    pathgroup.Table
+	calls     servicecall.Inheritance
 	spool     spool.Disk
 	unlimited rls.Troubles
 	clients   *client.Server

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -39,6 +40,35 @@ func (x *exchange) joinChain() {
 	if source := x.request.Chain.Source; source.IsCall() {
 		x.snapshot.serviceCalls[source].Inc()
 	}
+}
+
+// judgeInheritance ends a period of g.calls.
+func (g *Gateway) judgeInheritance() {
+	s := g.Snapshot()
+	if s == nil || s.serviceCalls[servicecall.Inherited] == nil {
+		return
+	}
+	var totals servicecall.Counts
+	for source := servicecall.Inherited; source < servicecall.Sources; source++ {
+		totals[source] = s.serviceCalls[source].Value()
+	}
+	g.calls.Step(totals)
+}
+
+// OrphanCalls says why most service calls inherit nothing. It returns "" if they do inherit.
+func (g *Gateway) OrphanCalls() string {
+	o := g.calls.Orphans()
+	if o == nil || g.Snapshot().serviceCalls[servicecall.Inherited] == nil {
+		return ""
+	}
+	cause := "they lack weir's member of the baggage header. Have your services pass that header on"
+	switch o.Source {
+	case servicecall.Malformed:
+		cause = "weir's member of their baggage header is malformed. Have your services pass it on unchanged"
+	case servicecall.Expired:
+		cause = "weir's member of their baggage header has expired. Check that the gateways' clocks agree"
+	}
+	return fmt.Sprintf("%d of the last %d service calls inherited no priority or tenant, because %s", o.Count, o.Calls, cause)
 }
 
 // weighClient counts whether a client was served or has given up, for the calls of the requests that follow.

@@ -16,7 +16,7 @@ import (
 
 // This file runs the judge of package outcome, and reports what it finds.
 
-const fadeGroupsEvery = 30 * time.Second
+const slowStep = 30 * time.Second
 
 // Diagnoses returns the listeners and routes whose clients aren't being served, each with the cause.
 func (g *Gateway) Diagnoses() []outcome.Diagnosis { return g.judge.Diagnoses() }
@@ -41,13 +41,14 @@ func (g *Gateway) IsUntrustedProxy(key string) bool {
 }
 
 func (g *Gateway) watchClients(ctx context.Context) {
-	step, fade := backoff.Tick(outcome.StepLength), backoff.Tick(fadeGroupsEvery)
+	step, slow := backoff.Tick(outcome.StepLength), backoff.Tick(slowStep)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-fade:
+		case <-slow:
 			g.groups.Fade()
+			g.judgeInheritance()
 		case <-step:
 			g.judgeClients()
 		}

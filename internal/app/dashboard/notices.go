@@ -32,6 +32,15 @@ func (d *Dashboard) shortWaits() (all []alerts.Held) {
 	return all
 }
 
+// orphanCalls returns a condition if most service calls inherit nothing.
+func (d *Dashboard) orphanCalls() []alerts.Held {
+	summary := d.from.Gateway.OrphanCalls()
+	if summary == "" {
+		return nil
+	}
+	return []alerts.Held{held(finding.OrphanCalls, "calls_inherit_nothing", nil, summary)}
+}
+
 // routeNotices returns the unserved clients that are only worth a look.
 func (d *Dashboard) routeNotices() (all []alerts.Held) {
 	for _, f := range d.from.Gateway.Diagnoses() {

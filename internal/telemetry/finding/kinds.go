@@ -67,6 +67,10 @@ var (
 		Name: "short_wait", Title: "Pool [{pool}] has shortened the wait in its queue",
 		Severity: Notice, Area: "pools", Page: "overload/{pool}", Causes: Causes{"pool_full": "pool"},
 	})
+	OrphanCalls = declare(Kind{
+		Name: "calls_inherit_nothing", Title: "Most service calls inherit nothing",
+		Severity: Notice, Area: "pools", Page: "overload",
+	})
 	EndpointsOverloaded = declare(Kind{
 		Name: "pool_full", If: "cause=endpoints", Title: "Pool [{pool}] has overloaded endpoints",
 		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,

@@ -99,9 +99,9 @@
 //
 //   - A critical request leaves without a permit while lower bands hold most permits. R becomes one more than Critical holds.
 //   - A critical request gets its permit after half a second, or after MaxWait if that is less. R becomes at least 1.
-//   - After each minute, R falls to the most permits that Critical held while the lower bands had all of theirs.
-//   - R falls to 0 when the lower bands have got permits for 5 s without a gap of 250 ms. Their requests are then short, so the
+//   - R falls to 0 when the lower bands have got permits for 5 s without a gap of that length. Their requests are then short, so the
 //     next permit is never far away.
+//   - After each minute, R falls to the most permits that Critical held while the lower bands had all of theirs.
 //
 // A reserved permit becomes free only when a request ends. A flood of critical requests takes most permits, so it builds no reserve.
 //

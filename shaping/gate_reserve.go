@@ -9,7 +9,7 @@ import (
 
 const (
 	reservePeriod = time.Minute            // After each period, the reserve shrinks to what was needed in it.
-	stallGap      = 250 * time.Millisecond // A longer gap between two permits for lower bands is a stall.
+	stallGap      = 500 * time.Millisecond // The next permit must come sooner, even if the queue allows a much longer wait.
 	stallFree     = 5 * time.Second        // The reserve ends when lower bands have been served this long without a stall.
 )
 
@@ -103,8 +103,8 @@ func (g *Gate) growReserveLocked(size int32) {
 // noteGrantLocked adjusts the reserve for a request of band b that is about to get a permit.
 func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	r := &g.reserve
-	const tooLong = 500 * time.Millisecond // even if the queue allows much more
-	if b == Critical && waited >= max(min(g.config.MaxWait, tooLong), interval) {
+	stall := max(min(g.config.MaxWait, stallGap), interval)
+	if b == Critical && waited >= stall {
 		g.growReserveLocked(1)
 		if g.config.LongWait > 0 {
 			g.missLocked(b)
@@ -121,7 +121,7 @@ func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 		}
 		return
 	}
-	if g.now.Sub(r.lowerAt) >= stallGap {
+	if g.now.Sub(r.lowerAt) >= stall {
 		r.stalledAt = g.now
 	}
 	r.lowerAt = g.now

@@ -120,17 +120,20 @@ func TestOnlyPermitIsNeverReserved(t *testing.T) {
 }
 
 func TestReserveEndsWhenLowerRequestsAreShort(t *testing.T) {
-	g := fullOfExports(t, 4)
-	g.try(Critical)
-	g.endAfter(time.Second)
-	g.wantLower(3)
-	for range stallFree/(50*time.Millisecond) + 1 {
-		next := g.wait(Low, 0)
-		g.endAfter(50 * time.Millisecond)
-		g.lower = append(g.lower, g.seatOf(next))
-		g.fill()
+	const ms = time.Millisecond
+	for length, want := range map[time.Duration]int{50 * ms: 4, 400 * ms: 4, 600 * ms: 3} {
+		g := fullOfExports(t, 4)
+		g.try(Critical)
+		g.endAfter(time.Second)
+		g.wantLower(3)
+		for range stallFree/length + 2 {
+			next := g.wait(Low, time.Second)
+			g.endAfter(length)
+			g.lower = append(g.lower, g.seatOf(next))
+			g.fill()
+		}
+		g.wantLower(want)
 	}
-	g.wantLower(4)
 }
 
 func TestCriticalRequestOutwaitsLongOnes(t *testing.T) {

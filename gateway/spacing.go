@@ -25,7 +25,7 @@ func (x *exchange) keepApart() verdict.Verdict {
 			visit.ReturnUnusedSeat()
 		}
 	}
-	for ; ; s.IsLate = true {
+	for ; ; s.HadSlot = true {
 		hasSeat = true
 		waited := x.bill.Waited()
 		v := x.bill.KeepApart(s, x.client)

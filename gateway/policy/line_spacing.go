@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/gateway/policy/turns"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 )
@@ -17,6 +18,7 @@ func (b *Bill) IsPaced() bool { return b.paced }
 // Spacing describes a request to KeepApart. All fields are optional.
 type Spacing struct {
 	IsLate     bool                // whether it has waited since Charge
+	HadSlot    bool                // whether it has waited since an earlier call of KeepApart
 	Due        mono.Time           // its deadline
 	PoolDue    func() mono.Time    // end of the wait that its pool allows
 	BeforeWait func(time.Duration) // hook that gets the length of each delay
@@ -61,9 +63,14 @@ func (b *Bill) KeepApart(s Spacing, c Client) verdict.Verdict {
 // bookSlot returns when use at lets the request go, and false if that is too late.
 func (b *Bill) bookSlot(at int, s Spacing) (slot mono.Time, ok bool) {
 	u := &b.uses[at]
-	hasMissedTurn := s.IsLate || (b.onTime != nil && b.onTime != u) || b.sharesTurn(at)
+	lateness := turns.OnTime
+	if s.HadSlot {
+		lateness = turns.LateAgain
+	} else if hasMissedTurn := s.IsLate || (b.onTime != nil && b.onTime != u) || b.sharesTurn(at); hasMissedTurn {
+		lateness = turns.Late
+	}
 	bookBy := func(latest mono.Time) (mono.Time, bool) {
-		return b.set.registry.lines.Space(u.line(), b.terms(u), u.n, hasMissedTurn, min(latest, cmp.Or(s.Due, mono.Never)))
+		return b.set.registry.lines.Space(u.line(), b.terms(u), u.n, lateness, min(latest, cmp.Or(s.Due, mono.Never)))
 	}
 	slot, ok = bookBy(mono.Now().Add(u.p.MaxWait + turnGrace - b.waited))
 	if ok || s.PoolDue == nil {

@@ -487,19 +487,19 @@ func TestLargeNewcomerDoesNotDisplaceInVain(t *testing.T) {
 func TestSpacing(t *testing.T) {
 	b := newBench(Terms{})
 	var got []time.Duration
-	for _, isLate := range []bool{false, true, true, false} {
-		slot, _ := b.space(1, isLate, mono.Never, b.now)
+	for _, lateness := range []Lateness{OnTime, Late, Late, LateAgain, LateAgain, OnTime} {
+		slot, _ := b.space(1, lateness, mono.Never, b.now)
 		got = append(got, slot.Sub(b.now))
 	}
-	if want := []time.Duration{0, 80 * ms, 180 * ms, 280 * ms}; !slices.Equal(got, want) {
+	if want := []time.Duration{0, 80 * ms, 180 * ms, 0, 80 * ms, 280 * ms}; !slices.Equal(got, want) {
 		t.Errorf("the delays are %v, want %v", got, want)
 	}
-	if _, ok := b.space(1, true, b.now.Add(300*ms), b.now); ok {
+	if _, ok := b.space(1, Late, b.now.Add(300*ms), b.now); ok {
 		t.Error("a request gets a slot after its deadline")
 	}
 	later := b.now.Add(time.Second)
 	for range 3 {
-		if slot, _ := b.space(1, false, mono.Never, later); slot != later {
+		if slot, _ := b.space(1, OnTime, mono.Never, later); slot != later {
 			t.Errorf("a request on time is delayed by %v", slot.Sub(later))
 		}
 	}

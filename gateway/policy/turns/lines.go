@@ -93,7 +93,8 @@ type line struct {
 
 	schedule // See schedule.go.
 	asking   // See asking.go.
-	spacing  // See spacing.go.
+
+	slots, secondSlots spacing // for Late and LateAgain requests
 }
 
 func newLine(terms Terms) *line {
@@ -149,7 +150,7 @@ func (l *line) runLocked(f func(l *line, now mono.Time)) {
 	f(l, now)
 	l.advance(now)
 
-	wake := l.spacedUntil
+	wake := max(l.slots.spacedUntil, l.secondSlots.spacedUntil)
 	if t := l.turns.first(); t != nil {
 		wake = t.at
 	} else if len(l.saved) > 0 {

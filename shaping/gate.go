@@ -66,6 +66,7 @@ type Gate struct {
 	queue   fairQueue
 	waited  uint64
 	refused [Refusals][Bands]uint64
+	strays  uint64 // see GateStats
 	pace    serviceRate
 	delay   standingDelay
 
@@ -322,6 +323,9 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 	}
 	g.lease.departLocked(w)
 	g.refused[r][w.band]++
+	if r == Gone && !g.standsLocked(g.now) {
+		g.strays++
+	}
 	g.missLocked(w.band)
 	g.noteEndLocked(w, r)
 }

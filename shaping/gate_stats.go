@@ -17,6 +17,7 @@ type GateStats struct {
 	Flows     int                     // waiting flows, counted once per band
 	Waited    uint64                  // seats given after a wait
 	Refused   [Refusals][Bands]uint64 // by reason and band; none under OK
+	Strays    uint64                  // those refused as Gone while the queue did not stand
 	Delay     time.Duration           // see Gate.Delay
 }
 
@@ -44,6 +45,7 @@ func (g *Gate) Stats() GateStats {
 		Flows:     g.queue.flows(),
 		Waited:    g.waited,
 		Refused:   g.refused,
+		Strays:    g.strays,
 		Delay:     g.delayLocked(g.now),
 	}
 	if g.lease != nil {

@@ -214,6 +214,18 @@ func TestTheShortWaitNeedsAQueueThatStands(t *testing.T) {
 	})
 }
 
+func TestOnlyDeparturesFromABurstAreStrays(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpInTurn(1, time.Second)
+		g.seat.Leave(Ignore, 0, g.clock())
+		g.seat, _ = g.TryEnter()
+		g.giveUpInTurn(2, time.Second)
+		if s := g.Stats(); s.Of(Gone) != 3 || s.Strays != 2 {
+			t.Errorf("%d of %d departures are strays, want 2 of 3", s.Strays, s.Of(Gone))
+		}
+	})
+}
+
 func TestAReservedPermitIsNotFree(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
 		g.Reshape(GateConfig{Limit: 2, MaxLength: 1000, MaxWait: shortWait, LongWait: longWait, Reserve: true}, g.clock())

@@ -123,6 +123,7 @@ type QueueView struct {
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 
 	ShedTotal map[string]uint64 `json:"-"` // requests shed for any reason, by priority
+	Strays    uint64            `json:"-"` // clients that have left a queue that did not stand
 	Crowd     CrowdView         `json:"-"`
 }
 
@@ -203,6 +204,7 @@ func (p *Pool) queueView() QueueView {
 	if p.tuning != nil {
 		v.Algorithm, v.Forecast = p.tuning.Algorithm.String(), p.forecast.View()
 	}
+	v.Strays = s.Strays
 	wait := p.gate.WaitState(mono.Now())
 	v.WaitMS = float64(wait.Wait.Microseconds()) / 1000
 	v.ShortWait = describeShortWait(wait, p.gateConf.LongWait)

@@ -28,13 +28,14 @@ func sheddingOf(p *pool.View, shed meter, now time.Time) shedding {
 // byQueue stands for the priority in the count of the requests that a pool's queue has refused.
 const byQueue = ""
 
+// queueRefusals leaves out the clients that have left during a burst, because they show no overload.
 func queueRefusals(p *pool.View) (sum uint64) {
 	for _, byPriority := range p.Queue.Refused {
 		for _, n := range byPriority {
 			sum += n
 		}
 	}
-	return sum
+	return sum - p.Queue.Strays
 }
 
 // overflowOf returns the requests per second that a pool's own queue refuses at this gateway, whatever their clients then get.

@@ -27,7 +27,7 @@ func TestQueueOfATestIsABurst(t *testing.T) {
 	m, _ := NewMeter(LoadConfig{QueueDelay: time.Millisecond})
 	for state, want := range map[overload.State]bool{overload.Testing: true, overload.Limiting: false} {
 		g.overload.Store(&overload.Status{State: state})
-		m.SetTolerance(new(Backlog).Tolerance(g))
+		m.SetTolerance(new(Backlog).Tolerance(g, 0))
 		if got := m.Tick(0, &Readings{}).Burst; got != want {
 			t.Errorf("%s: burst is %v", state, got)
 		}

@@ -119,6 +119,14 @@ func (g *Gate) WaitOf(client uint64, now mono.Time) time.Duration {
 	return g.waitOfLocked(client, g.config.MaxWait)
 }
 
+// CommonWait is WaitOf for a client that has not given up itself.
+func (g *Gate) CommonWait(now mono.Time) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.clockLocked(now)
+	return g.waitLocked(g.config.MaxWait)
+}
+
 // WaitState describes a queue's wait.
 type WaitState struct {
 	Wait        time.Duration // the shortest that any client gets

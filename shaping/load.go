@@ -332,9 +332,10 @@ type Backlog struct {
 	older, newer grantMark
 
 	// These are for Tolerance.
-	rate       float64   // permits given a second, as of the last tick with a queue
-	stoodSince mono.Time // when the present queue began; 0 if there is none
-	stoodAt    mono.Time // the last tick with a queue
+	rate       float64       // permits given a second, as of the last tick with a queue
+	delay      time.Duration // result of the last tick
+	stoodSince mono.Time     // when the present queue began; 0 if there is none
+	stoodAt    mono.Time     // the last tick with a queue
 	lasting    bool
 	lowest     int // the lowest limit since the queue began
 }
@@ -351,6 +352,12 @@ const markGrants = 8
 // Tick returns the QueueDelay reading, which is 0 without a standing queue. Call it every 100 ms, and use the maximum over all
 // gates.
 func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
+	r := b.estimate(now, q)
+	b.delay = time.Duration(min(r.Value, time.Hour.Seconds()) * float64(time.Second))
+	return r
+}
+
+func (b *Backlog) estimate(now mono.Time, q QueueState) Reading {
 	elapsed := now.Sub(b.at).Seconds()
 	given := float64(q.Waited - b.waited)
 	first := !b.started || q.Waited < b.waited

@@ -409,7 +409,7 @@ func (w *world) tick() {
 	var r Readings
 	r[QueueDelay] = w.backlog.Tick(w.now, QueueState{Standing: w.queue.Gate.Delay(w.now), Waiting: stats.Waiting, Waited: stats.Waited})
 	r[InFlight].Value = float64(w.running+stats.Waiting) / float64(stats.Limit+stats.MaxLength)
-	w.meter.SetTolerance(w.backlog.Tolerance(w.queue.Gate))
+	w.meter.SetTolerance(w.backlog.Tolerance(w.queue.Gate, w.queue.Gate.CommonWait(w.now)))
 	load := w.meter.Tick(w.now, &r)
 	w.shedder.Tick(w.now, &load)
 }

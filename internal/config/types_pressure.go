@@ -23,7 +23,7 @@ type Backpressure struct {
 type Signals struct {
 	CPU        Percent  `yaml:"cpu" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"CPU usage that counts as full load, as a percentage of the CPU available to this process"`
 	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"memory usage that counts as full load, as a percentage of the memory available to this process"`
-	QueueDelay Duration `yaml:"queue_delay" default:"auto" min:"1ms" max:"1m" words:"auto=-1,off=0" doc:"delay in a pool's standing queue that counts as full load; a higher value tolerates bursts but adds latency. 'auto' is twice the service time, from 50ms up to max_wait, and sheds nothing until the queue has stood for four times max_wait"`
+	QueueDelay Duration `yaml:"queue_delay" default:"auto" min:"1ms" max:"1m" words:"auto=-1,off=0" doc:"delay in a pool's standing queue that counts as full load; a higher value tolerates bursts but adds latency. 'auto' is twice the service time, from 50ms up to max_wait, and sheds nothing until the queue has stood for at least four times max_wait"`
 	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"number of in-flight and queued requests that counts as full load; 'auto' is the capacity of all pools and their queues"`
 
 	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"link capacity in bytes per second in each direction, such as 119MiB for 1 Gbit/s. Linux only"`

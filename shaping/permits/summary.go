@@ -117,7 +117,7 @@ func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 	}
 	r[shaping.QueueDelay] = led.backlog.Tick(now, queue)
 	led.reading = r[shaping.QueueDelay].Value
-	led.tolerance = led.backlog.Tolerance(led.queue.Gate)
+	led.tolerance = led.backlog.Tolerance(led.queue.Gate, led.wait())
 	if led.shedder == nil {
 		return
 	}

@@ -77,7 +77,7 @@ func (p *Pool) readQueueLocked(own *shaping.GateStats, now mono.Time) (r shaping
 		return r
 	}
 	r[shaping.QueueDelay] = p.backlog.Tick(now, shaping.QueueState{Standing: p.gate.Delay(now), Waiting: own.Waiting, Waited: own.Waited})
-	p.gauge.tolerate(p.backlog.Tolerance(p.gate))
+	p.gauge.tolerate(p.backlog.Tolerance(p.gate, p.gate.CommonWait(now)))
 	r[shaping.InFlight].Value = permits.Occupancy(own.InFlight+own.Waiting, own.Limit, own.MaxLength)
 	return r
 }

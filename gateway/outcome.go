@@ -274,7 +274,7 @@ func (x *exchange) callerName(isClaimed bool) string {
 	switch {
 	case r.Caller.Name != "":
 		kind, name = "customer ", r.Caller.Name
-		isSecret = r.Rules.Secrets.Dimension("customer")
+		isSecret = x.snapshot.secretCaller.customer
 	case isClaimed:
 		name = r.ClaimedClient().String()
 	}

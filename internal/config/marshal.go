@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -197,7 +198,7 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ignored []string) {
 	d := dumperFor(c.source, addrlist.MaxShown)
 	d.keepsAuto = true
-	all = valuesIn(d.redact(c))
+	all = c.withoutNominalLevels(valuesIn(d.redact(c)))
 	policies := make(map[string]int, len(c.Policies))
 	for i := range c.Policies {
 		policies[c.Policies[i].Name] = i
@@ -206,6 +207,16 @@ func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ign
 		all[i].Source = c.origin(all[i].Key, over, policies)
 	}
 	return all, c.source.ignored
+}
+
+// withoutNominalLevels lists omitted priority levels as auto, because the same levels behave differently once they are written.
+func (c *Config) withoutNominalLevels(all []Setting) []Setting {
+	isLevel := func(s Setting) bool { return strings.HasPrefix(s.Key, PriorityLevelsKey) }
+	first := slices.IndexFunc(all, isLevel)
+	if first < 0 || c.Given(PriorityLevelsKey) {
+		return all
+	}
+	return slices.Insert(slices.DeleteFunc(all, isLevel), first, Setting{Key: PriorityLevelsKey, Value: autoWord})
 }
 
 // Values is Settings without the sources, and with the addresses of every file.

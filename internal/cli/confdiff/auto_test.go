@@ -120,12 +120,12 @@ func TestEveryAutoKey(t *testing.T) {
 		"routes[0].body": "10MiB", "routes[0].body_min_rate": "1KiB", "routes[0].retry.attempts": 2, "routes[0].attempt_timeout": "30s",
 		"routes[0].encoded_slash": true, "backpressure.queue.aging": "1ms", "backpressure.circuit_breaker": map[string]any{},
 		"telemetry.tracing.sample": "2%", "telemetry.tracing.parent": "ignore", "telemetry.tracing.gzip": true,
-		"telemetry.tracing.timeout": "1s",
+		"telemetry.tracing.timeout": "1s", config.PriorityLevelsKey: []any{map[string]any{"level": 3, "multiplier": 1}},
 	}
 	walkAutoKeys(reflect.TypeFor[config.Config](), "", func(key string, tag reflect.StructTag) {
 		base := plainFile
 		if strings.HasPrefix(key, "backpressure.") {
-			base = base.with("backpressure.concurrency.algorithm", "gradient")
+			base = base.with("backpressure.concurrency.algorithm", "gradient").with("backpressure.load_shedding.shedding_rate", 0.2)
 		}
 		digests := func(f flat) string { return fmt.Sprint(resolved.Digests(f.review(t).Config)) }
 		auto := base.with(key, "auto")
@@ -148,6 +148,7 @@ func TestEveryAutoKey(t *testing.T) {
 			}
 		}
 		isShared := strings.Contains(key, "[0]") || strings.HasPrefix(key, "backpressure.") || key == "redis.timeout"
+		isShared = isShared && key != config.PriorityLevelsKey // The hash covers the levels, and digests must match those of 0.9.0.
 		if differs := digests(base) != digests(written); tag.Get("auto") == "listed" && differs != (matters && isShared) {
 			t.Errorf("%s: %v changes the digests: %v, want the opposite", key, value, differs)
 		}

@@ -44,7 +44,7 @@ func (d *Departures) Served(now mono.Time) {
 }
 
 // Left counts a client that has given up while so many other requests wait. It returns who is giving up, which is nobody if
-// the departures are stray.
+// the departures are stray. Each further departure repeats a verdict until the caller has acted on it, and called Restart.
 func (d *Departures) Left(client uint64, waiting int, now mono.Time) Impatient {
 	if !d.IsCounting(now) {
 		d.served.Store(0)
@@ -62,14 +62,14 @@ func (d *Departures) Left(client uint64, waiting int, now mono.Time) Impatient {
 	if d.occasions < minOccasions || d.left*stayersPerOne < int(d.served.Load())+waiting {
 		return Impatient{}
 	}
-
-	// The next verdict needs new evidence, or each stray departure in the rest of the window would repeat this one.
-	d.windowEnd.Store(int64(now))
 	if hasThreeQuarters := 2*d.lead >= d.left; hasThreeQuarters {
 		return oneClient(d.leader, now)
 	}
 	return allClients(now)
 }
+
+// Restart makes the next verdict need new evidence.
+func (d *Departures) Restart() { d.windowEnd.Store(0) }
 
 // vote is a step of Boyer and Moore's majority vote.
 func (d *Departures) vote(client uint64) {
@@ -124,10 +124,10 @@ func (i Impatient) With(newer Impatient, now mono.Time) Impatient {
 // renewed returns i with a later expiry for those that it still has.
 func (i Impatient) renewed(now mono.Time) Impatient {
 	if now < i.clientUntil {
-		i.clientUntil = max(i.clientUntil, now.Add(impatienceLasts))
+		i.clientUntil = max(i.clientUntil, now.Add(departureWindow))
 	}
 	if now < i.allUntil {
-		i.allUntil = max(i.allUntil, now.Add(impatienceLasts))
+		i.allUntil = max(i.allUntil, now.Add(departureWindow))
 	}
 	return i
 }

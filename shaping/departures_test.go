@@ -29,7 +29,10 @@ func TestWhoIsGivingUp(t *testing.T) {
 				continue
 			}
 			now = now.Add(occasion)
-			impatient = impatient.With(d.Left(uint64(client), 0, now), now)
+			if verdict := d.Left(uint64(client), 0, now); verdict.HasAny(now) {
+				impatient = impatient.With(verdict, now)
+				d.Restart()
+			}
 		}
 		got := ""
 		for _, client := range "abz" {

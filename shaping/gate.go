@@ -46,7 +46,7 @@ type Gate struct {
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
 	timed atomic.Bool           // config.ShareTime
 
-	wasFree atomic.Bool // whether a request has found a free permit since Gate.noticeFreeLocked last looked
+	wasFree atomic.Bool // whether a request has found a free permit since Gate.stoodLocked last looked
 
 	uncharged atomic.Pointer[unchargedSeats] // nil unless timed is set, and there are several lanes
 
@@ -504,7 +504,7 @@ func (g *Gate) grantLocked(now mono.Time) {
 		g.serveLocked(q, open, w.limit())
 		q.critical = g.countCritical(q.band)
 		g.lease.startLocked(q)
-		g.notePromptStartLocked(q)
+		g.noteStartLocked(q)
 		w++
 		q.crowd = int32(w.used())
 		g.word.Store(uint64(w))

@@ -101,7 +101,7 @@ func TestImpatientCallShortensOnlyAnAutomaticWait(t *testing.T) {
 		g.expectWait(time.Second, 10*time.Second)
 		g.ask(1, impatient, QueueTimeout, shortWait)
 		g.expectWait(0, shortWait)
-		g.expectWait(6*time.Second, 10*time.Second)
+		g.expectWait(departureWindow+time.Second, 10*time.Second)
 	})
 	withFullGate(t, 0, func(g *fullGate) {
 		g.Reshape(GateConfig{Limit: 1, MaxLength: 10, MaxWait: 3 * time.Second}, g.clock())

@@ -9,10 +9,13 @@ import (
 
 // This file chooses between a queue's two waits. A full server is not yet an overloaded one, so requests get the long wait
 // for as long as their clients stay. Clients that give up in a queue that stands only delay the others, so they get the short
-// wait. It ends once it has refused no request for a while, or as soon as the queue no longer stands.
+// wait. It applies only while the queue stands, and expires once it has refused no request for a while.
+//
+// Refusals and shedding empty the queue now and then, also in a flood. So after a mere moment with a free permit, the short wait
+// returns as soon as the queue stands again. After a lull without waiting or shed requests, it needs new departures.
 
 // standsAfter is how long a gate must have had no free permit beside an empty queue before its queue stands.
-const standsAfter = 2 * time.Second
+const standsAfter = 1500 * time.Millisecond
 
 // ShortWaitCause says why requests have the short wait.
 type ShortWaitCause uint8
@@ -47,7 +50,9 @@ func (s ShortWait) With(other ShortWait) ShortWait {
 type waitChoice struct {
 	departures Departures
 	freeAt     mono.Time // last time that the gate was known to have had a free permit and an empty queue
-	short      Impatient // clients that have the short wait
+	busyAt     mono.Time // last time that a request's wait has ended, or that one was shed
+	stands     bool      // result of the last review
+	short      Impatient // clients that have the short wait while the queue stands
 	cause      ShortWaitCause
 	byFleet    ShortWait // clients that have it at some gate that shares the permits
 }
@@ -59,35 +64,49 @@ func (g *Gate) noteFree() {
 	}
 }
 
-// notePromptStartLocked follows a grant. Under a lease, a request may have waited only to fetch a permit that was free elsewhere.
-func (g *Gate) notePromptStartLocked(w *waiter) {
+// noteStartLocked follows a grant. Under a lease, a request may have waited only to fetch a permit that was free elsewhere.
+func (g *Gate) noteStartLocked(w *waiter) {
 	isAlone := g.lease != nil && len(g.lease.waiters) == 0
 	if isAlone && w.band != Critical && g.now.Sub(w.arrived) < pollEvery {
 		g.noteFree()
+	} else {
+		g.choice.busyAt = g.now
 	}
 }
 
-// noticeFreeLocked ends the short wait if the gate has had a free permit and an empty queue since it last looked.
-func (g *Gate) noticeFreeLocked() {
-	w := gateState(g.word.Load())
-	isFree := w&waiting == 0 && !g.isScarce(w)
+// stoodLocked returns how long the gate has had no free permit beside an empty queue.
+func (g *Gate) stoodLocked(at mono.Time) time.Duration {
+	used, limit := g.usageLocked()
+	isFree := gateState(g.word.Load())&waiting == 0 && used+int(g.reserve.size.Load()) < limit
 	if isFree || g.wasFree.Load() {
 		g.wasFree.Store(false)
 		g.choice.freeAt = g.now
-		g.choice.short = Impatient{}
+		if hadLull := g.now.Sub(g.choice.busyAt) >= standsAfter; hadLull {
+			g.choice.short = Impatient{}
+		}
 	}
+	return at.Sub(g.choice.freeAt)
 }
 
 // standsLocked reports whether the queue stands.
-func (g *Gate) standsLocked(at mono.Time) bool {
-	g.noticeFreeLocked()
-	return at.Sub(g.choice.freeAt) >= standsAfter
-}
+func (g *Gate) standsLocked(at mono.Time) bool { return g.stoodLocked(at) >= standsAfter }
+
+// outlastsRefusalsLocked reports whether the queue has kept standing for a while under the short wait. A burst doesn't, so bursts
+// at an idle server can't renew it.
+func (g *Gate) outlastsRefusalsLocked(at mono.Time) bool { return g.stoodLocked(at) >= 2*standsAfter }
 
 // shortLocked returns the clients for which this gate's own requests call for the short wait.
 func (g *Gate) shortLocked() Impatient {
-	g.noticeFreeLocked()
-	return g.choice.short
+	c := &g.choice
+	stood := c.stands
+	c.stands = g.standsLocked(g.now)
+	if !c.stands {
+		return Impatient{}
+	}
+	if !stood && c.short.HasAny(g.now) {
+		g.wakeExtendedLocked()
+	}
+	return c.short
 }
 
 // hasLongWaitLocked reports whether a client's requests may wait for LongWait now.
@@ -211,7 +230,10 @@ func (g *Gate) NoteShed(now mono.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clockLocked(now)
-	g.choice.short = g.shortLocked().renewed(g.now)
+	if g.outlastsRefusalsLocked(g.now) {
+		g.choice.short = g.choice.short.renewed(g.now)
+	}
+	g.choice.busyAt = g.now
 }
 
 // noteEndLocked follows the removal of a request that has got no permit.
@@ -220,6 +242,7 @@ func (g *Gate) noteEndLocked(w *waiter, r Refusal) {
 	if r == QueueTimeout { // A timer doesn't tell the gate the time.
 		at = max(at, g.dueLocked(w))
 	}
+	g.choice.busyAt = at
 	allowed := w.deadline.Sub(w.arrived)
 	hasOwnDeadline := allowed < g.config.LongWait
 	switch {
@@ -236,15 +259,21 @@ func (g *Gate) noteEndLocked(w *waiter, r Refusal) {
 }
 
 func (g *Gate) noteAbandonedLocked(client uint64, at mono.Time) {
-	if g.hasLongWaitLocked(client) {
-		g.shortenLocked(g.choice.departures.Left(client, g.queue.length, at), ClientsLeft, at)
+	if !g.hasLongWaitLocked(client) {
+		return
+	}
+	// The evidence is kept until the queue stands, so that a flood gets the short wait at that moment.
+	departures := &g.choice.departures
+	if leaving := departures.Left(client, g.queue.length, at); leaving.HasAny(at) && g.standsLocked(at) {
+		departures.Restart()
+		g.shortenLocked(leaving, ClientsLeft, at)
 	}
 }
 
 // noteRefusalLocked renews the short wait if the request had it, unless its own deadline allowed even less.
 func (g *Gate) noteRefusalLocked(client uint64, allowed time.Duration, at mono.Time) {
 	hadShortWait := g.config.LongWait > 0 && allowed >= g.config.MaxWait && !g.hasLongWaitLocked(client)
-	if !hadShortWait || !g.standsLocked(at) {
+	if !hadShortWait || !g.outlastsRefusalsLocked(at) {
 		return
 	}
 	c := &g.choice

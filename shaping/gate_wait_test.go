@@ -115,9 +115,9 @@ func TestShortWaitLastsWhileItRefuses(t *testing.T) {
 		g.ask(1, patientAsk, QueueTimeout, longWait)
 		g.expectWait(longWait+calm-time.Second, shortWait)
 		g.ask(1, patientAsk, QueueTimeout, shortWait)
-		g.expectWait(calm, shortWait)
+		g.expectWait(departureWindow, shortWait)
 		g.NoteShed(g.clock())
-		g.expectWait(calm-time.Second, shortWait)
+		g.expectWait(departureWindow-time.Second, shortWait)
 		g.expectWait(time.Second, longWait)
 		g.NoteShed(g.clock())
 		g.expectWait(0, longWait)
@@ -195,9 +195,38 @@ func TestAFreePermitEndsTheShortWait(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
 		g.giveUpInTurn(minOccasions, time.Second)
 		g.expectWait(time.Second, shortWait)
-		g.seat.Leave(Ignore, 0, g.clock())
-		g.seat, _ = g.TryEnter()
+		g.beFreeFor(standsAfter)
 		g.ask(3, patientAsk, QueueTimeout, longWait)
+	})
+}
+
+// beFreeFor frees the permit, and takes it again after d.
+func (g *fullGate) beFreeFor(d time.Duration) {
+	g.seat.Leave(Ignore, 0, g.clock())
+	time.Sleep(d)
+	g.seat, _ = g.TryEnter()
+}
+
+func TestTheShortWaitReturnsAfterAFreeMoment(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpInTurn(minOccasions, time.Second)
+		g.beFreeFor(0)
+		g.ask(3, patientAsk, QueueTimeout, standsAfter)
+		g.expectWait(standsAfter-time.Millisecond, longWait)
+		g.expectWait(time.Millisecond, shortWait)
+	})
+}
+
+func TestBurstsDoNotRenewTheShortWait(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpInTurn(minOccasions, time.Second)
+		for range impatienceLasts / (standsAfter + time.Second) {
+			g.beFreeFor(0)
+			g.ask(3, patientAsk, QueueTimeout, standsAfter)
+			g.expectWait(standsAfter, shortWait)
+			time.Sleep(time.Second)
+		}
+		g.expectWait(0, longWait)
 	})
 }
 

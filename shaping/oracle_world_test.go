@@ -323,6 +323,8 @@ func (w *world) fail(c *call) {
 }
 
 func (w *world) dispatch() {
+	gate := w.queue.Gate
+	defer func() { gate.reserve.inUse = w.running }()
 	for w.running < w.queue.Limit() {
 		t := w.queue.Next(0, w.now)
 		if t == nil {
@@ -330,6 +332,9 @@ func (w *world) dispatch() {
 		}
 		c := t.Owner.(*call)
 		c.holds = true
+		if c.waiter.shortDeadline < w.now.Add(gate.config.MaxWait) { // It has waited.
+			gate.choice.busyAt = w.now
+		}
 		w.running++
 		w.start(c)
 	}

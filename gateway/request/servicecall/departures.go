@@ -67,7 +67,11 @@ func (d *Departures) Left(k Kind, client uint64, now mono.Time) shaping.Impatien
 	if t == nil {
 		return shaping.Impatient{}
 	}
-	verdict := t.verdict.Load().With(t.departures.Left(client, 0, now), now)
+	newer := t.departures.Left(client, 0, now)
+	if newer.HasAny(now) {
+		t.departures.Restart()
+	}
+	verdict := t.verdict.Load().With(newer, now)
 	t.verdict.Store(&verdict)
 	return verdict
 }

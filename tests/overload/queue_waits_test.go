@@ -2,6 +2,7 @@ package overload
 
 import (
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -121,9 +122,13 @@ func TestFairQueueSharesSettledCostsInACluster(t *testing.T) {
 	t.Parallel()
 	const settle, end = 4 * time.Second, 10 * time.Second
 	var gateways []entrance
-	for _, w := range harness.StartFleet(t, 2, nil, `backpressure: {queue: {by: user}}
+	up := harness.Serve(t, func(http.ResponseWriter, *http.Request) {})
+	config := strings.Replace(harness.FleetConfig, "respond: {body: ok}", "pool: api", 1) + `
+pools: [{name: api, endpoints: [{address: "` + up.Addr + `"}]}]
+backpressure: {queue: {by: user}}
 policies: [{name: tokens, scope: cluster, limit: 10000, burst: 6000, cost: 'int(request.headers["x-estimate"])', settle: "200",
-  action: queue, max_wait: 5s, order: fair}]`).Nodes {
+  action: queue, max_wait: 5s, order: fair}]`
+	for _, w := range harness.StartFleetOf(t, nil, config, harness.Bin, harness.Bin).Nodes {
 		gateways = append(gateways, entrance{addr: w.Addr("web")})
 	}
 	c := &crowd{patience: 10 * time.Second}

@@ -68,7 +68,7 @@ var (
 		Severity: Notice, Area: "pools", Page: "overload/{pool}", Causes: Causes{"pool_full": "pool"},
 	})
 	OrphanCalls = declare(Kind{
-		Name: "calls_inherit_nothing", Title: "Most service calls inherit nothing",
+		Name: "calls_inherit_nothing", Title: "Most [service calls] inherit nothing",
 		Severity: Notice, Area: "pools", Page: "overload",
 	})
 	EndpointsOverloaded = declare(Kind{

@@ -46,7 +46,7 @@ func (s *Shedder) depthInOrderLocked(l *Load, gain, ticks float64) (depth float6
 	shares := s.sharesLocked()
 	step := math.Inf(1)
 	lower := 0.0 // share that the lower bands shed at their cap
-	for b := Band(Low); b >= High; b-- {
+	for b := Low; b >= High; b-- {
 		step = min(step, steps[b])
 		most := maxOdds
 		if step <= 0 {
@@ -94,7 +94,7 @@ func (s *Shedder) publishInOrderLocked() {
 		rest = min(rest, maxOddsByCPU)
 	}
 	shares := s.sharesLocked()
-	for b := Band(Low); b >= High; b-- {
+	for b := Low; b >= High; b-- {
 		odds := min(maxOdds, rest/shares[b])
 		s.odds[b].Store(uint32(odds * math.MaxUint32))
 		rest = max(0, rest-maxOdds*shares[b])

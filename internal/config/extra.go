@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -66,7 +67,7 @@ func (c *Config) With(extras []Extra, without ...string) (*Config, error) {
 	b.check()
 	var all Faults
 	for i := range texts {
-		if faults, ok := texts[i].faults.err().(Faults); ok && len(all) < MaxFaults {
+		if faults, ok := errors.AsType[Faults](texts[i].faults.err()); ok && len(all) < MaxFaults {
 			texts[i].faults.hideSecrets(c.Secrets().Hider(&out.Policies[first+i]))
 			all = append(all, faults...)
 		}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -57,15 +56,6 @@ const (
 )
 
 const demoPool = "pools: [{name: api, demo: {}}]\n"
-
-// teams returns the routes a, b and so on, each in a file with its name.
-func teams(main string, routes ...string) folder {
-	f := folder{"main.yaml": main}
-	for i, keys := range routes {
-		f[fmt.Sprintf("teams/%c.yaml", 'a'+i)] = fmt.Sprintf("routes: [{name: %c, %s}]", 'a'+i, keys)
-	}
-	return f
-}
 
 // warned returns the warnings about a text, one a line, without the file's name.
 func warned(t *testing.T, text string, now time.Time) string {

@@ -225,7 +225,7 @@ func (nw *Network) deliver(line chan Parcel, to *Space) {
 		if !p.Due.IsZero() {
 			time.Sleep(time.Until(p.Due))
 		}
-		to.tun.Write(p.Packet) //nolint:errcheck // its queue is full, or the network is closed
+		to.tun.Write(p.Packet) // its queue is full, or the network is closed
 	}
 }
 

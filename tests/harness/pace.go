@@ -135,7 +135,7 @@ func (s *Shooter) Shoot() Shot {
 	if err != nil {
 		x.Status = 0
 		time.Sleep(5 * time.Millisecond)
-		s.Connect() //nolint:errcheck // the next shot finds out
+		s.Connect() // the next shot finds out
 	}
 	return x
 }

@@ -104,7 +104,7 @@ policies: [{name: p, limit: 100, window: 1h}]
 	done := make(chan struct{})
 	for range 2 {
 		go func() {
-			harness.TryFetch(harness.PlainClient, "GET", w.URL("/"), "") //nolint:errcheck // it only has to be in progress
+			harness.TryFetch(harness.PlainClient, "GET", w.URL("/"), "") // it only has to be in progress
 			done <- struct{}{}
 		}()
 	}

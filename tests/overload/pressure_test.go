@@ -123,7 +123,7 @@ backpressure:
 	done := make(chan struct{})
 	for range 5 {
 		go func() {
-			harness.TryFetch(harness.PlainClient, "GET", w.URL("/slow"), "") //nolint:errcheck // it only has to be in progress
+			harness.TryFetch(harness.PlainClient, "GET", w.URL("/slow"), "") // it only has to be in progress
 			done <- struct{}{}
 		}()
 	}

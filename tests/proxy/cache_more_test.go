@@ -90,7 +90,7 @@ func TestCacheUnderLoad(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		harness.TryFetch(harness.PlainClient, "GET", c.URL("/shut"), "") //nolint:errcheck // it only stands in the way
+		harness.TryFetch(harness.PlainClient, "GET", c.URL("/shut"), "") // it only stands in the way
 	}()
 	harness.Eventually(t, 5*time.Second, "the load counts", func() bool { return c.Metric("weir_degraded", `feature="revalidation"`) == 1 })
 	c.o.set(func() { close(c.o.wait); c.o.wait = nil })

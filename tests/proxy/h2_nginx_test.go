@@ -61,8 +61,11 @@ routes: [{name: all, pool: up}]
 			if resp.StatusCode != 405 {
 				t.Errorf("an upload: %d %s", resp.StatusCode, harness.ReasonOf(resp))
 			}
-			if resp, err = c.Head(w.URL("/large")); err != nil || resp.StatusCode != 200 || resp.ContentLength != int64(len(large)) {
-				t.Errorf("HEAD: %v %v", resp, err)
+			resp, err = c.Head(w.URL("/large"))
+			harness.NoError(t, err)
+			resp.Body.Close()
+			if resp.StatusCode != 200 || resp.ContentLength != int64(len(large)) {
+				t.Errorf("HEAD: %v", resp)
 			}
 		}
 	}

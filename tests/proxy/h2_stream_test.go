@@ -31,7 +31,7 @@ func TestStreamsH2(t *testing.T) {
 	const size = gib / 4
 	up := harness.ServeBoth(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == "GET" {
-			io.Copy(w, &fixtures.Zeros{Left: size}) //nolint:errcheck // the client tells
+			io.Copy(w, &fixtures.Zeros{Left: size}) // the client tells
 			return
 		}
 		n, err := io.Copy(io.Discard, r.Body)
@@ -75,7 +75,7 @@ func TestStalledH2(t *testing.T) {
 			io.WriteString(w, "ok") //nolint:errcheck // the client tells
 			return
 		}
-		io.Copy(w, &fixtures.Zeros{Left: gib}) //nolint:errcheck // it is cut
+		io.Copy(w, &fixtures.Zeros{Left: gib}) // it is cut
 	})
 	w := harness.Start(t, h2Streams, map[string]string{"up": up})
 	c := harness.H2(t)
@@ -113,7 +113,7 @@ func TestSlowH2(t *testing.T) {
 	up := harness.ServeBoth(t, func(w http.ResponseWriter, r *http.Request) {
 		n, _ := io.Copy(io.Discard, r.Body)
 		if r.Method == "GET" && r.URL.Path != "/one/ok" {
-			io.Copy(w, &fixtures.Zeros{Left: gib}) //nolint:errcheck // it is cut
+			io.Copy(w, &fixtures.Zeros{Left: gib}) // it is cut
 			return
 		}
 		fmt.Fprint(w, n)

@@ -41,7 +41,7 @@ func TestStreamsOutliveRenames(t *testing.T) {
 			w := harness.Start(t, renamesConfig, map[string]string{"up": harness.ClosingServer(t, make(chan string, 2)), "events": feed.Addr})
 			socket := harness.OpenTunnel(t, w.Addr("web"), "")
 			idle, _ := held(t, w.Addr("web"), 1, "")
-			resp, err := http.Get(w.URL("/events")) //nolint:bodyclose // it is closed below
+			resp, err := http.Get(w.URL("/events")) // it is closed below
 			harness.NoError(t, err)
 			defer resp.Body.Close()
 			ended := make(chan struct{})

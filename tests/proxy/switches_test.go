@@ -112,7 +112,7 @@ func TestSwitchFollowsLoadWithoutBackpressure(t *testing.T) {
 	free := sync.OnceFunc(func() { close(release); held.Wait() })
 	defer free()
 	for range 2 {
-		held.Go(func() { harness.TryFetch(w.Client(), "GET", w.URL("/hold"), "") }) //nolint:errcheck // it only fills the pool
+		held.Go(func() { harness.TryFetch(w.Client(), "GET", w.URL("/hold"), "") }) // it only fills the pool
 	}
 	harness.Eventually(t, 10*time.Second, "the switch to turn off", func() bool { return w.Metric("weir_switch_degraded", "extras") == 1 })
 	if got := switchesAt(w, "/"); got != "search" {

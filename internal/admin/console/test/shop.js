@@ -89,6 +89,7 @@ export async function startShop() {
   await gateways[0].api('api-keys/import', 'POST', ['customer,plan,key,name', ...rows].join('\n'));
   await gateways[0].api('policies', 'POST', {
     name: 'logins',
+    scope: 'local', // The console must fold each gateway's own counter into one row.
     dimensions: ['ip'],
     limit: 2,
     window: '1s',

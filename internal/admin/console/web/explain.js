@@ -34,7 +34,7 @@ export function Explain({ query }) {
   useEffect(() => {
     if (query.has('url')) onSubmit();
   }, []);
-  /** @type {(field: keyof form) => import('./el.js').Props} */
+  /** @type {(field: keyof typeof form) => import('./el.js').Props} */
   const bind = field => ({
     value: form[field],
     spellcheck: false,

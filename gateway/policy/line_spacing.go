@@ -36,11 +36,12 @@ func (b *Bill) KeepApart(s Spacing, c Client) verdict.Verdict {
 	}
 	slices.SortFunc(order, func(i, j int) int { return cmp.Compare(b.uses[j].refill(), b.uses[i].refill()) })
 	for _, i := range order {
-		slot, ok := b.bookSlot(i, s)
+		u, lateness := &b.uses[i], b.latenessAt(i, s)
+		slot, ok := b.bookSlot(u, lateness, s)
 		wait := slot.Sub(mono.Now())
 		if !ok {
 			return verdict.Verdict{Reason: verdict.QueueTimeout, Retry: wait, Detail: "too many delayed requests " +
-				"are waiting to be sent at the rate of policy " + b.uses[i].p.Name}
+				"are waiting to be sent at the rate of policy " + u.p.Name}
 		}
 		if wait <= 0 {
 			continue
@@ -49,26 +50,31 @@ func (b *Bill) KeepApart(s Spacing, c Client) verdict.Verdict {
 			s.BeforeWait(wait)
 		}
 		s.IsLate = true
-		b.delayedBy = b.uses[i].p.Name
+		b.delayedBy = u.p.Name
 		if !b.pauseUntil(slot, c) {
 			return shuttingDown
 		}
 		if b.gone {
+			b.set.registry.lines.Vacate(u.line(), u.n, lateness, slot)
 			return verdict.Gone
 		}
 	}
 	return verdict.Verdict{}
 }
 
-// bookSlot returns when use at lets the request go, and false if that is too late.
-func (b *Bill) bookSlot(at int, s Spacing) (slot mono.Time, ok bool) {
-	u := &b.uses[at]
-	lateness := turns.OnTime
+// latenessAt returns which requests the request must keep its distance from at use at.
+func (b *Bill) latenessAt(at int, s Spacing) turns.Lateness {
 	if s.HadSlot {
-		lateness = turns.LateAgain
-	} else if hasMissedTurn := s.IsLate || (b.onTime != nil && b.onTime != u) || b.sharesTurn(at); hasMissedTurn {
-		lateness = turns.Late
+		return turns.LateAgain
 	}
+	if hasMissedTurn := s.IsLate || (b.onTime != nil && b.onTime != &b.uses[at]) || b.sharesTurn(at); hasMissedTurn {
+		return turns.Late
+	}
+	return turns.OnTime
+}
+
+// bookSlot returns when u lets the request go, and false if that is too late.
+func (b *Bill) bookSlot(u *use, lateness turns.Lateness, s Spacing) (slot mono.Time, ok bool) {
 	bookBy := func(latest mono.Time) (mono.Time, bool) {
 		return b.set.registry.lines.Space(u.line(), b.terms(u), u.n, lateness, min(latest, cmp.Or(s.Due, mono.Never)))
 	}

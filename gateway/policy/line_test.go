@@ -409,6 +409,18 @@ func TestSpacingLastsUpToThePoolsWait(t *testing.T) {
 	}
 }
 
+// The pause leaves a backlog of 8 s, which traffic at the full rate never shortens. Its clients leave after 3 s.
+func TestSpacingReusesTheSlotsOfClientsThatLeft(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: leaky_bucket, limit: 20, burst: 20, action: queue, max_wait: 1s}]", func(c *crowd) {
+		c.flood(20, 8*time.Second, ask{stall: 8 * time.Second, poolWait: 10 * time.Second})
+		c.flood(20, 32*time.Second, ask{patience: 3 * time.Second, poolWait: 10 * time.Second})
+		expectBetween(t, "served long after the pause", len(c.served("", 25, 40)), 290, 301)
+		for second := 8.0; second < 40; second++ {
+			expectBetween(t, fmt.Sprint("sent in second ", second), len(c.served("", second, second+1)), 0, 21)
+		}
+	})
+}
+
 func TestShutdownRefusesLateWaitersAtOnce(t *testing.T) {
 	for _, algorithm := range []string{"leaky_bucket, burst: 40", "token_bucket", "sliding_window", "fixed_window"} {
 		for _, order := range []string{"arrival", "fair"} {

@@ -1,6 +1,8 @@
 package turns
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"weir/internal/base/mono"
@@ -15,6 +17,12 @@ const jitter = 20 * time.Millisecond
 type spacing struct {
 	spacedUntil mono.Time // when the units of the requests so far have refilled
 	lastSlot    mono.Time // time of the last request that was delayed
+	vacant      []booking // slots whose clients have left, the earliest first
+}
+
+type booking struct {
+	at    mono.Time
+	units int64
 }
 
 // Lateness says which requests a request must keep its distance from.
@@ -41,10 +49,41 @@ func (ls *Lines) Space(k Key, terms Terms, units int64, lateness Lateness, lates
 	return slot, ok
 }
 
-func (l *line) space(units int64, lateness Lateness, latest, now mono.Time) (slot mono.Time, ok bool) {
-	s := &l.slots
+// Vacate offers a slot from Space to later requests. Otherwise a backlog that outlasts its clients' patience would serve nobody,
+// and would never shrink while requests keep coming at the full rate.
+func (ls *Lines) Vacate(k Key, units int64, lateness Lateness, slot mono.Time) {
+	ls.visit(k, func(l *line, _ mono.Time) {
+		s := l.spacingOf(lateness)
+		i, _ := slices.BinarySearchFunc(s.vacant, slot, func(b booking, at mono.Time) int { return cmp.Compare(b.at, at) })
+		s.vacant = slices.Insert(s.vacant, i, booking{slot, units})
+	})
+}
+
+func (l *line) spacingOf(lateness Lateness) *spacing {
 	if lateness == LateAgain {
-		s = &l.secondSlots
+		return &l.secondSlots
+	}
+	return &l.slots
+}
+
+// takeVacant books the earliest vacant slot that is large enough, unless it comes after latest.
+func (s *spacing) takeVacant(units int64, latest, now mono.Time) (slot mono.Time, ok bool) {
+	for len(s.vacant) > 0 && s.vacant[0].at < now {
+		s.vacant = s.vacant[1:]
+	}
+	i := slices.IndexFunc(s.vacant, func(b booking) bool { return b.units >= units })
+	if i < 0 || s.vacant[i].at > latest {
+		return 0, false
+	}
+	slot = s.vacant[i].at
+	s.vacant = slices.Delete(s.vacant, i, i+1)
+	return slot, true
+}
+
+func (l *line) space(units int64, lateness Lateness, latest, now mono.Time) (slot mono.Time, ok bool) {
+	s := l.spacingOf(lateness)
+	if slot, ok = s.takeVacant(units, latest, now); ok {
+		return slot, true
 	}
 	gap, early := l.terms.refill(float64(units)), jitter
 	if !l.terms.Paced {

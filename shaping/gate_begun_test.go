@@ -86,6 +86,9 @@ func TestACallShortensTheWaitOfThoseWhoGiveUp(t *testing.T) {
 	for impatience, want := range map[Impatience]time.Duration{OfPath: longWait, OfClient: shortWait} {
 		withFullGate(t, longWait, func(g *fullGate) {
 			g.ask(1, Ask{Due: mono.Never, Impatience: impatience, ClientID: 7}, QueueTimeout, shortWait)
+			if state := g.WaitState(g.clock()); state.Cause == NoShortWait || state.Wait != shortWait {
+				t.Errorf("after a call with impatience %d, the status has %+v", impatience, state)
+			}
 			g.expectWait(time.Second, longWait)
 			if got := g.WaitOf(7, g.clock()); got != want {
 				t.Errorf("after a call with impatience %d, its client's wait is %v, want %v", impatience, got, want)

@@ -26,6 +26,7 @@ const (
 	ClientsLeft                  // clients have given up in this queue
 	TimedOut                     // requests have used up the long wait
 	CallersLeft                  // the clients of the services that call this pool are giving up
+	PageLeft                     // the clients of one path of those services are giving up, and only its calls have the short wait
 	ShortAtOthers                // another gate that shares the permits has the short wait
 )
 
@@ -54,6 +55,7 @@ type waitChoice struct {
 	stands     bool      // result of the last review
 	short      Impatient // clients that have the short wait while the queue stands
 	cause      ShortWaitCause
+	pageUntil  mono.Time // end of the time in which the status reports PageLeft
 	byFleet    ShortWait // clients that have it at some gate that shares the permits
 }
 
@@ -169,6 +171,8 @@ func (g *Gate) WaitState(now mono.Time) WaitState {
 		return WaitState{Wait: g.config.MaxWait, Cause: g.choice.cause, IsOneClient: true}
 	case g.choice.byFleet.Client != nil:
 		return WaitState{Wait: g.config.MaxWait, Cause: ShortAtOthers, IsOneClient: true}
+	case g.choice.stands && now < g.choice.pageUntil:
+		return WaitState{Wait: g.config.MaxWait, Cause: PageLeft}
 	}
 	return WaitState{Wait: max(g.config.MaxWait, g.config.LongWait)}
 }
@@ -185,6 +189,7 @@ func (g *Gate) heedCallerLocked(a *Ask, short time.Duration) time.Duration {
 		g.shortenLocked(oneClient(a.ClientID, g.now), CallersLeft, g.now)
 	case OfPath:
 		if g.standsLocked(g.now) {
+			g.choice.pageUntil = g.now.Add(impatienceLasts)
 			return short
 		}
 	}

@@ -37,6 +37,8 @@ func describeShortWait(s shaping.WaitState, long time.Duration) string {
 		why = "requests time out in the queue"
 	case shaping.CallersLeft:
 		why = "the clients of the calling services give up"
+	case shaping.PageLeft:
+		who, why = "Some calls", "the clients of the page that they are made for give up"
 	case shaping.ShortAtOthers:
 		why = "clients give up or time out at another gateway that shares the queue"
 	}

@@ -2,7 +2,7 @@
 # docker run --stop-timeout 40 -p 8000:8000 -v ./conf:/etc/weir:ro -v weir-data:/var/lib/weir weir   # reads conf/config.yaml
 
 # Any image with Go, a shell and CA certificates will do, such as a copy in your own registry.
-ARG BASE_IMAGE=golang:1.26-bookworm
+ARG BASE_IMAGE=golang:1.27-bookworm
 
 FROM ${BASE_IMAGE} AS build
 ARG VERSION

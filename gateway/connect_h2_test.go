@@ -1,17 +1,12 @@
 package gateway
 
 import (
-	"context"
-	cryptotls "crypto/tls"
 	"io"
-	"net"
 	"net/http"
 	"testing"
 
-	"golang.org/x/net/http2"
+	"weir/internal/net/h2/h2test"
 )
-
-//lint:file-ignore SA1019 the client of the tests is x/net's, which knows extended CONNECT
 
 // webSocket greets, and says everything once more until it is told to stop, but for /no.
 func webSocket(w http.ResponseWriter, r *http.Request) {
@@ -42,18 +37,15 @@ func webSocket(w http.ResponseWriter, r *http.Request) {
 func TestExtendedConnect(t *testing.T) {
 	up := endpoint(t, "http1", webSocket)
 	g := newGateway(t, poolYAML("", up)+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
-	tr := &http2.Transport{AllowHTTP: true, DialTLSContext: func(ctx context.Context, network, addr string, _ *cryptotls.Config) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, network, addr)
-	}}
+	tr := h2test.Transport()
 	url := "http://" + front(t, g)
 	t.Cleanup(tr.CloseIdleConnections)
 	open := func(path string) (in *io.PipeWriter, resp *http.Response) {
 		t.Helper()
 		body, in := io.Pipe()
 		req, _ := http.NewRequest("CONNECT", url+path, body)
-		req.Header = http.Header{":protocol": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Protocol": {"chat"}}
-		resp, err := tr.RoundTrip(req)
+		req.Header = http.Header{"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Protocol": {"chat"}}
+		resp, err := tr.RoundTrip(h2test.ExtendedConnect(req, "websocket"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,67 +2,35 @@ package gateway
 
 import (
 	"bufio"
-	"context"
-	cryptotls "crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
-	_ "unsafe" // for go:linkname
 
-	"golang.org/x/net/http2"
+	"weir/internal/net/h2/h2test"
 )
 
-//lint:file-ignore SA1019 the endpoint of the tests is x/net's, which knows extended CONNECT
-
-// The library's server, of which the tests' endpoints are made, offers extended CONNECT only if the environment has GODEBUG=http2xconnect=1 at its start.
-//
-//go:linkname disableExtendedConnectProtocol golang.org/x/net/http2.disableExtendedConnectProtocol
-var disableExtendedConnectProtocol bool
-
-func init() { disableExtendedConnectProtocol = false }
-
-// connectEndpoint serves h by HTTP/2 in clear text until the test ends, and takes extended CONNECT.
-func connectEndpoint(t testing.TB, h http.HandlerFunc) (address string) {
+// rerunWithExtendedConnect runs a test in a process whose HTTP/2 servers accept extended CONNECT, which net/http decides when a
+// process starts. It returns false in that process.
+func rerunWithExtendedConnect(t *testing.T) bool {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	const setting = "http2xconnect=1"
+	if os.Getenv("GODEBUG") == setting {
+		return false
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		var conns []chan struct{}
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				break
-			}
-			over := make(chan struct{})
-			conns = append(conns, over)
-			stop := context.AfterFunc(ctx, func() { c.Close() })
-			go func() {
-				defer close(over)
-				defer stop()
-				new(http2.Server).ServeConn(c, &http2.ServeConnOpts{Handler: h})
-			}()
-		}
-		for _, over := range conns {
-			<-over
-		}
-	}()
-	t.Cleanup(func() {
-		ln.Close()
-		cancel()
-		<-done
-	})
-	return ln.Addr().String()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), "GODEBUG="+setting)
+	if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()+" ") {
+		t.Errorf("%v\n%s", err, out)
+	}
+	return true
 }
 
 // echoConnect is echoSocket by extended CONNECT.
@@ -95,15 +63,12 @@ func echoConnect(closed chan<- string) http.HandlerFunc {
 // connected opens a WebSocket over HTTP/2.
 func connected(t testing.TB, addr, path string) (in *io.PipeWriter, out *bufio.Reader, h http.Header) {
 	t.Helper()
-	tr := &http2.Transport{AllowHTTP: true, DialTLSContext: func(ctx context.Context, network, addr string, _ *cryptotls.Config) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, network, addr)
-	}}
+	tr := h2test.Transport()
 	t.Cleanup(tr.CloseIdleConnections)
 	body, in := io.Pipe()
 	req, _ := http.NewRequest("CONNECT", "http://"+addr+path, body)
-	req.Header = http.Header{":protocol": {"websocket"}, "Sec-Websocket-Version": {"13"}}
-	resp, err := tr.RoundTrip(req)
+	req.Header = http.Header{"Sec-Websocket-Version": {"13"}}
+	resp, err := tr.RoundTrip(h2test.ExtendedConnect(req, "websocket"))
 	if err != nil || resp.StatusCode != 200 {
 		t.Fatalf("%v %v", resp, err)
 	}
@@ -114,6 +79,9 @@ func connected(t testing.TB, addr, path string) (in *io.PipeWriter, out *bufio.R
 // TestConnectUpstream: a WebSocket over HTTP/1 or HTTP/2 is an extended CONNECT to an endpoint of HTTP/2, and ends as any.
 func TestConnectUpstream(t *testing.T) {
 	t.Parallel()
+	if rerunWithExtendedConnect(t) {
+		return
+	}
 	f := func(edge, end, want string) {
 		t.Run(edge+" "+end, func(t *testing.T) {
 			t.Parallel()
@@ -122,7 +90,7 @@ func TestConnectUpstream(t *testing.T) {
 			if end == "lifetime" {
 				lifetime = "200ms"
 			}
-			g := newGateway(t, poolYAML("    protocol: h2c\n", connectEndpoint(t, echoConnect(closed)))+"routes: [{name: all, match: {path: /*}, pool: api, stream: {max_lifetime: "+lifetime+"}}]\n")
+			g := newGateway(t, poolYAML("    protocol: h2c\n", endpoint(t, "h2c", echoConnect(closed)))+"routes: [{name: all, match: {path: /*}, pool: api, stream: {max_lifetime: "+lifetime+"}}]\n")
 			addr := front(t, g)
 			var in io.Writer
 			var out *bufio.Reader

@@ -10,6 +10,9 @@ import (
 
 // TestTunnelBulk: every byte passes both ways, in pieces of any size, whatever the protocols are and whether bandwidth is shaped.
 func TestTunnelBulk(t *testing.T) {
+	if rerunWithExtendedConnect(t) {
+		return
+	}
 	plain := func(w http.ResponseWriter, r *http.Request) {
 		c, rw, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -35,7 +38,7 @@ func TestTunnelBulk(t *testing.T) {
 		t.Run(edge+" to "+up+shaping, func(t *testing.T) {
 			addr, protocol := "", "http1"
 			if up == "h2c" {
-				addr, protocol = connectEndpoint(t, connect), "h2c"
+				addr, protocol = endpoint(t, "h2c", connect), "h2c"
 			} else {
 				addr = endpoint(t, "http1", plain)
 			}

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -23,6 +25,7 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/net/conn"
 	"weir/internal/net/h2"
+	"weir/internal/net/h2/h2test"
 	"weir/internal/net/http1"
 	"weir/tls"
 )
@@ -332,14 +335,11 @@ func TestEndedWaitIsOver(t *testing.T) {
 	}
 }
 
-//lint:file-ignore SA1019 the tests use x/net's client
-
 func TestHTTP2(t *testing.T) {
 	s := start(t, "", answer)
-	cc, err := (&http2.Transport{AllowHTTP: true, DisableCompression: true}).NewClientConn(s.dial())
-	if err != nil {
-		t.Fatal(err)
-	}
+	cc := h2test.Transport()
+	only := s.dial()
+	cc.DialContext = func(context.Context, string, string) (net.Conn, error) { return only, nil }
 	long := strings.Repeat("x", 600_000)
 	for _, c := range []struct {
 		method, path, body, want string
@@ -355,11 +355,15 @@ func TestHTTP2(t *testing.T) {
 		{method: "PUT", path: "/", header: http.Header{"Expect": {"more"}}, status: 417},
 		{method: "PUT", path: "/buffer", header: http.Header{"Expect": {"100-continue"}}, body: long[:16000], status: 200, want: long[:16000]},
 		{method: "PUT", path: "/echo", body: long, trailer: http.Header{"A": {"b"}}, status: 200, want: long},
-		{method: "CONNECT", path: "/tunnel", header: http.Header{":protocol": {"echo"}}, body: "hello", status: 200, want: "hello"},
-		{method: "CONNECT", path: "/", header: http.Header{":protocol": {"echo"}}, status: 502, want: "ok"},
+		{method: "CONNECT", path: "/tunnel", body: "hello", status: 200, want: "hello"},
+		{method: "CONNECT", path: "/", status: 502, want: "ok"},
 	} {
 		req, _ := http.NewRequest(c.method, "http://a"+c.path, strings.NewReader(c.body))
-		req.Header, req.Trailer = c.header, c.trailer
+		maps.Copy(req.Header, c.header)
+		req.Trailer = c.trailer
+		if c.method == "CONNECT" {
+			req = h2test.ExtendedConnect(req, "echo")
+		}
 		var body []byte
 		resp, err := cc.RoundTrip(req)
 		if err == nil {

@@ -64,7 +64,7 @@ var owners = map[string][]string{
 	"github.com/twmb/franz-go":            {"internal/monitor/events/kafka"},
 	"github.com/valyala/fasthttp":         {"gateway/client/fastedge", "internal/cli/loadgen"},
 	"go.etcd.io/bbolt":                    {"internal/files/store"},
-	"go.yaml.in/yaml/v3":                  {"internal/config"},
+	"go.yaml.in/yaml/v4":                  {"internal/config"},
 	"google.golang.org/protobuf":          {"gateway/rls", "internal/net/orca", "internal/telemetry/otlp"},
 }
 

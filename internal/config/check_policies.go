@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"weir/internal/config/faultkind"
 	"weir/internal/config/yamltree"

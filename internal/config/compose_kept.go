@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"weir/internal/config/fileglob"
 	"weir/internal/config/yamltree"

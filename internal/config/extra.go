@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"weir/internal/base/printable"
 	"weir/internal/config/yamltree"

@@ -145,6 +145,8 @@ func TestPastedTextIsRefusedWithTheCause(t *testing.T) {
 		"node:\n  name:\u00a0a\n  zone: b\n": "gw:2:8: found a no-break space",
 		"// exported\n{\"node\":{}}":         "gw:1:1: // comments",
 		"{\n  // mine\n  \"node\": {}}":      "gw:2:3: // comments",
+		"{\"node\": {\n//a\n\"zone\": 1}}":   "gw:2:1: // comments",
+		"redis: {prefix: weir:}":             "gw:1:8: invalid YAML: the { that opens here",
 	} {
 		if got := faultsIn(text).Error(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s", text, got)

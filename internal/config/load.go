@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Parse reads a configuration from data and the files that it names, without overrides; [Source.Load] applies those. name is the file's path, or stands

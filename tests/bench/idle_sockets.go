@@ -9,13 +9,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
+	"net/http/httptrace"
 	"sync/atomic"
-
-	"golang.org/x/net/http2"
 )
-
-//lint:file-ignore SA1019 the client is x/net's, which knows extended CONNECT
 
 // A message of a WebSocket, as a client says it and as the endpoint does.
 const (
@@ -81,23 +77,22 @@ func dial(address string, conf *cryptotls.Config) (net.Conn, error) {
 
 // multiplexed measures WebSockets over HTTP/2, many on each connection.
 func (g *idleRig) multiplexed(how string, conf *cryptotls.Config) (idleFigures, error) {
-	conns := make([]func() (*http2.ClientConn, error), idleConns) // opened when first used
+	conns := make([]*http.Transport, idleConns) // opened when first used
 	for i := range conns {
-		conns[i] = sync.OnceValues(func() (*http2.ClientConn, error) {
-			c, err := dial(g.web, conf)
-			if err != nil {
-				return nil, err
-			}
-			return (&http2.Transport{}).NewClientConn(c)
-		})
+		conns[i] = &http.Transport{
+			Protocols:       new(http.Protocols),
+			MaxConnsPerHost: 1,
+			DialContext: func(context.Context, string, string) (net.Conn, error) {
+				c, err := dial(g.web, conf)
+				return struct{ net.Conn }{c}, err // The transport must not see whether it has TLS.
+			},
+		}
+		conns[i].Protocols.SetUnencryptedHTTP2(true)
 	}
 	leaves := make([]atomic.Int32, idleConns)
 	what := fmt.Sprintf("WebSockets %s, %d on each of %d HTTP/2 connections", how, idleStreams, idleConns)
 	return g.measure(what, idleConns*idleStreams, func(i int) (func() error, error) {
-		conn, err := conns[i%idleConns]()
-		if err != nil {
-			return nil, err
-		}
+		conn := conns[i%idleConns]
 		s, err := connect(conn, g.web)
 		if err != nil {
 			return nil, err
@@ -111,7 +106,7 @@ func (g *idleRig) multiplexed(how string, conf *cryptotls.Config) (idleFigures, 
 				return err
 			}
 			if leaves[i%idleConns].Add(1) == idleStreams {
-				return conn.Shutdown(context.Background())
+				conn.CloseIdleConnections()
 			}
 			return nil
 		}, nil
@@ -119,14 +114,16 @@ func (g *idleRig) multiplexed(how string, conf *cryptotls.Config) (idleFigures, 
 }
 
 // connect opens a WebSocket on a stream of conn (RFC 8441).
-func connect(conn *http2.ClientConn, host string) (*connected, error) {
+func connect(conn *http.Transport, host string) (*connected, error) {
 	body, in := io.Pipe()
 	req, err := http.NewRequest("CONNECT", "http://"+host+"/ws", body)
 	if err != nil {
 		return nil, err
 	}
-	req.Header = http.Header{":protocol": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Origin": {"http://bench"}, "User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"}}
-	resp, err := conn.RoundTrip(req)
+	req.Header = http.Header{"Sec-Websocket-Version": {"13"}, "Origin": {"http://bench"}, "User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"}}
+	// The transport can encode :protocol, but rejects it up front. So the field is added once the request has its connection.
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { req.Header.Set(":protocol", "websocket") }}
+	resp, err := conn.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if err != nil {
 		return nil, err
 	}

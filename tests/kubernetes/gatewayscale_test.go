@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Ten teams have 100 routes and 20 Services each, and a limit on every tenth route. One team also has an invalid route.

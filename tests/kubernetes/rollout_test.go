@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // cloudBalancer stands in for a cloud's load balancer. It checks each pod every 10 s, and needs two results to change its mind.

@@ -166,7 +166,7 @@ func TestSkipIsNotReplayedAfterInstalling(t *testing.T) {
 	}
 	program := filepath.Join(t.TempDir(), "server")
 	dir := writeFiles(t, map[string]string{
-		"go.mod":    "module m\ngo 1.26\n",
+		"go.mod":    "module m\ngo 1.27\n",
 		"need.go":   string(source),
 		"x_test.go": fmt.Sprintf(`package need; import "testing"; func TestX(t *testing.T) { Program(t, %q) }`, program),
 	})

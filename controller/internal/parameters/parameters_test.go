@@ -38,7 +38,7 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	for _, tc := range [][3]string{
 		{configKey, "[a]", "expected a mapping"},
-		{configKey, "a: [", "line 1"},
+		{configKey, "a: 1\nb: c: d\n", "line 2"},
 		{configKey, "{a: 1, a: 2}", "already defined"},
 		{configKey, "{a: &n 1, b: {*n : 2}}", "plain text"},
 		{configKey, "cluster: {join: [a]}", "cluster.join cannot be set"},

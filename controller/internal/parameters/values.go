@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // parse reads a mapping in YAML 1.2, where on and off are words. If keepSpelling is set, it reads fractions as text too.

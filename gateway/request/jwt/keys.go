@@ -148,14 +148,14 @@ func parseKey(raw []byte) (key, error) {
 	if m.USE != "" && m.USE != jwkset.UseSig {
 		return key{}, errors.New("the key's `use` parameter is not `sig`")
 	}
-	if len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) {
+	if len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpVerify) {
 		return key{}, errors.New("the key's `key_ops` parameter does not include `verify`")
 	}
 	m.X5U, m.X5C, m.X5T, m.X5TS256 = "", nil, "", ""
 	m.KEYOPS = nil
 	alg := string(m.ALG)
 	m.ALG = "" // the library does not know every name
-	jwk, err := jwkset.NewJWKFromMarshal(m, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
+	jwk, err := jwkset.NewJWKFromMarshal(m, jwkset.JWKReadOptions{})
 	if err != nil {
 		return key{}, fmt.Errorf("%.200s", err.Error())
 	}

@@ -67,9 +67,13 @@ func jwk(private any, kid string, overrides ...object) object {
 }
 
 func rawJWK(k any, kid string, private bool, overrides ...object) object {
-	j := must(jwkset.NewJWKFromKey(k, jwkset.JWKOptions{Marshal: jwkset.JWKMarshalOptions{Private: private}, Metadata: jwkset.JWKMetadataOptions{KID: kid}}))
+	j := must(jwkset.NewJWKFromKey(k, jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: kid}}))
+	fields := j.MarshalPublic()
+	if private {
+		fields = j.MarshalPrivate()
+	}
 	var m object
-	if err := json.Unmarshal(must(json.Marshal(j.Marshal())), &m); err != nil {
+	if err := json.Unmarshal(must(json.Marshal(fields)), &m); err != nil {
 		panic(err)
 	}
 	for _, o := range overrides {

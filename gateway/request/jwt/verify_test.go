@@ -213,7 +213,7 @@ func TestIssuerAndAudience(t *testing.T) {
 	f(`{"iss":["https://issuer"],"aud":"weir"}`, badClaim)
 	f(`{"iss":"https://issuer"}`, missing)
 	f(`{"aud":"weir"}`, missing)
-	f(`{"iss":"https://issuer","aud":{"weir":1}}`, missing)
+	f(`{"iss":"https://issuer","aud":{"weir":1}}`, badClaim)
 }
 
 func TestWhichKey(t *testing.T) {

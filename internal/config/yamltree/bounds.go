@@ -3,7 +3,7 @@ package yamltree
 import (
 	"bytes"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Limits on a YAML or JSON text. Within them, reading it costs time and memory in proportion to its size.

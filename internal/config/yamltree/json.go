@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // jsonReader turns valid JSON into YAML nodes with positions. The YAML library rejects some valid JSON: surrogate pairs, \/,
@@ -64,10 +64,23 @@ func (r *jsonReader) next() *yaml.Node {
 			end = len(r.rest)
 		}
 		n.Value = string(r.rest[:end])
-		n.Tag = n.ShortTag()
+		n.Tag = literalTag(n.Value)
 	}
 	r.advance(end)
 	return n
+}
+
+// literalTag returns the tag of a JSON value that is no string, array or object.
+func literalTag(literal string) string {
+	switch {
+	case literal == "null":
+		return "!!null"
+	case literal == "true", literal == "false":
+		return "!!bool"
+	case strings.ContainsAny(literal, ".eE"):
+		return "!!float"
+	}
+	return "!!int"
 }
 
 var startsAsJSON = regexp.MustCompile(`^\s*\{\s*"`)

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"weir/internal/files/textfile"
 )
@@ -106,6 +106,10 @@ func (r *Reader) parse(data []byte, advice Advice) *yaml.Node {
 		return nil
 	}
 	if doc.Content[0].Kind == yaml.ScalarNode && r.addPasted(data) {
+		return nil
+	}
+	if key := commentKey(doc.Content[0]); key != nil {
+		r.add(PlaceOf(key), noComments)
 		return nil
 	}
 	return doc.Content[0]

@@ -2,13 +2,12 @@ package yamltree
 
 import (
 	"bytes"
-	"io"
+	"errors"
 	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // checkControls records every line that holds a control character. It reports whether there is none.
@@ -32,61 +31,63 @@ func (r *Reader) checkControls(data []byte) bool {
 	return ok
 }
 
-var (
-	lineOf      = regexp.MustCompile(`^yaml: (?:line (\d+): )?(?s:(.*))$`)
-	anchorOf    = regexp.MustCompile(`^unknown anchor '(.*)' referenced$`)
-	parserSays  = regexp.MustCompile(`^did not find expected (',' or|'-' indicator|key|node content|<)|^found undefined tag|^found duplicate %|^found incompatible`)
-	insideOfOne = regexp.MustCompile(`^did not find expected ('-' indicator|key)`)
-)
-
 // plain says in an operator's words what the library says in a parser's.
-var plain = []struct{ says, means string }{
-	{"mapping values are not allowed", "this line has a second \": \" or is indented too far: quote any value that contains \": \""},
-	{"cannot start any token", "an unquoted value cannot start with @, `, % or a tab: put it in quotes"},
-	{"expected ',' or '}'", "the { that opens here is not closed, or a comma is missing; a value with ${…} inside { } needs quotes"},
-	{"expected ',' or ']'", "the [ that opens here is not closed, or a comma is missing; a value with ${…} inside [ ] needs quotes"},
-	{"expected '-' indicator", "this line is indented differently from the rest of the list: start every item with - in the same column"},
-	{"expected key", "this line is indented differently from the surrounding keys, or has text after a closing quote"},
-	{"expected node content", "a value is missing here, or a { or [ before it is not closed"},
-	{"could not find expected ':'", "this key has no value; use `key: value`"},
-	{"unexpected end of stream", "the quote that opens here is not closed"},
-	{"unknown escape character", "unknown escape sequence in double quotes: use single quotes, or use \\\\"},
-	{"invalid Unicode character escape", "YAML does not support surrogate pairs: use the character itself, or one escape such as \\U0001F600"},
-	{"expected alphabetic or numeric", "an unquoted value cannot start with * or &: put it in quotes"},
-	{"found a tab character", "tabs are not allowed in indentation: use spaces"},
-	{"exceeded max depth", "brackets or indentation exceed the nesting limit of 10000"},
+var plain = []struct {
+	says, means string
+	atOpening   bool // whether the message is about the start of the construct, rather than where reading failed
+}{
+	{"mapping values are not allowed", "this line has a second \": \" or is indented too far: quote any value that contains \": \"", false},
+	{"cannot start any token", "an unquoted value cannot start with @, `, % or a tab, or be just a -: put it in quotes", false},
+	{"expected ',' or '}'", "the { that opens here is not closed, or a comma is missing; inside { }, a value needs quotes if it has ${…} or ends in a colon", true},
+	{"expected ',' or ']'", "the [ that opens here is not closed, or a comma is missing; a value with ${…} inside [ ] needs quotes", true},
+	{"expected '-' indicator", "this line is indented differently from the rest of the list: start every item with - in the same column", false},
+	{"expected key", "this line is indented differently from the surrounding keys, or has text after a closing quote", false},
+	{"expected node content", "a value is missing here, or a { or [ before it is not closed", false},
+	{"could not find expected ':'", "this key has no value; use `key: value`", true},
+	{"unexpected end of stream", "the quote that opens here is not closed", true},
+	{"unknown escape character", "unknown escape sequence in double quotes: use single quotes, or use \\\\", false},
+	{"invalid Unicode character escape", "YAML does not support surrogate pairs: use the character itself, or one escape such as \\U0001F600", false},
+	{"expected alphabetic or numeric", "an unquoted value cannot start with * or &: put it in quotes", true},
+	{"found a tab character", "tabs are not allowed in indentation: use spaces", false},
+	{"exceeded max depth", "brackets or indentation exceed the nesting limit of 10000", false},
 }
+
+var unknownAnchor = regexp.MustCompile(`^unknown anchor '(.*)' referenced$`)
 
 // addSyntax records an error of the YAML library with the place it means.
 func (r *Reader) addSyntax(data []byte, err error) {
 	if r.addPasted(data) || r.addJSONSyntax(data) || r.addTabs(data) {
 		return
 	}
-	m := lineOf.FindStringSubmatch(err.Error())
-	if m == nil {
+	syntax, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
 		r.add(Start, "invalid YAML: %v", err)
 		return
 	}
-	said := m[2]
-	if a := anchorOf.FindStringSubmatch(said); a != nil {
-		r.add(find(data, "*"+a[1]), "the alias *%s has no anchor above it: add &%s before the value it refers to", a[1], a[1])
+	if a := unknownAnchor.FindStringSubmatch(syntax.Message); a != nil {
+		r.add(placeOfMark(data, syntax.Mark), "the alias *%[1]s has no anchor above it: add &%[1]s before the value it refers to, or put the value in quotes", a[1])
 		return
 	}
-	line, _ := strconv.Atoi(m[1])
-	line = max(line, 1)
-	if m[1] != "" && parserSays.MatchString(said) {
-		line++ // its parser counts lines from 0, its scanner from 1
-	}
-	if insideOfOne.MatchString(said) {
-		line = max(line, wrongLine(data))
-	}
+	at, said := syntax.Mark, syntax.Message
 	for _, p := range plain {
-		if strings.Contains(said, p.says) {
-			said = p.means
-			break
+		if !strings.Contains(said, p.says) {
+			continue
 		}
+		if p.atOpening {
+			at = syntax.ContextMark
+		}
+		said = p.means
+		break
 	}
-	r.add(lineStart(data, line), "invalid YAML: %s", said)
+	r.add(placeOfMark(data, at), "invalid YAML: %s", said)
+}
+
+// placeOfMark converts the library's position. One past the end of the text becomes the start of the last line.
+func placeOfMark(data []byte, mark yaml.Mark) Place {
+	if last := bytes.Count(bytes.TrimRight(data, "\n"), []byte("\n")) + 1; mark.Line > last {
+		return Place{last, 1}
+	}
+	return Place{max(mark.Line, 1), max(mark.Column, 1)}
 }
 
 // pasted is what comes along when a text is copied from a web page or a program. The group is the culprit.
@@ -96,7 +97,23 @@ var pasted = []struct {
 }{
 	{regexp.MustCompile("(?m)^(```)"), "found a Markdown fence: remove the lines that start with ```"},
 	{regexp.MustCompile(`(?m)^[ -]*(?:\w+:)?(\x{a0})`), "found a no-break space (U+00A0): replace it with a plain space"},
-	{regexp.MustCompile(`\A[\s{]*(//)`), "// comments are not allowed in JSON or YAML: remove the comment"},
+	{regexp.MustCompile(`\A[\s{]*(//)`), noComments},
+}
+
+const noComments = "// comments are not allowed in JSON or YAML: remove the comment"
+
+// commentKey returns the first key inside { } that starts with a // comment, or nil. YAML joins such a line with the next key.
+func commentKey(n *yaml.Node) *yaml.Node {
+	for i, child := range n.Content {
+		isKey := n.Kind == yaml.MappingNode && n.Style == yaml.FlowStyle && i%2 == 0
+		if isKey && child.Style == 0 && strings.HasPrefix(child.Value, "//") {
+			return child
+		}
+		if key := commentKey(child); key != nil {
+			return key
+		}
+	}
+	return nil
 }
 
 // addPasted records the first such leftover in a text that could not be read, and reports whether there was one.
@@ -122,55 +139,4 @@ func (r *Reader) addTabs(data []byte) bool {
 		}
 	}
 	return found
-}
-
-// lineStart returns the place of the first character of a line, or of the last line if there are fewer.
-func lineStart(data []byte, line int) Place {
-	lines := bytes.Split(bytes.TrimRight(data, "\r\n"), []byte("\n"))
-	line = min(line, len(lines))
-	text := lines[line-1]
-	indent := len(text) - len(bytes.TrimLeft(text, " "))
-	return Place{line, indent + 1}
-}
-
-// find returns the place where text first stands.
-func find(data []byte, text string) Place {
-	return placeAt(data, max(bytes.Index(data, []byte(text)), 0))
-}
-
-// wrongLine returns the line that ends what the library can read. For a wrong indentation it names itself only the line on
-// which the block starts, but given a line at a time it reads up to the wrong one, or one more.
-func wrongLine(data []byte) int {
-	r := &lineReader{rest: append(bytes.Clone(data), "\n#\n#\n"...)}
-	_, _ = decodeNext(yaml.NewDecoder(r))
-	end := 0
-	for range r.lines - 1 {
-		end += bytes.IndexByte(data[min(end, len(data)):], '\n') + 1
-	}
-	if _, err := decodeNext(yaml.NewDecoder(bytes.NewReader(data[:min(end, len(data))]))); err == nil {
-		return r.lines
-	}
-	return r.lines - 1
-}
-
-// lineReader gives a line per Read and counts them.
-type lineReader struct {
-	rest  []byte
-	lines int
-}
-
-func (r *lineReader) Read(p []byte) (int, error) {
-	if len(r.rest) == 0 {
-		return 0, io.EOF
-	}
-	end := bytes.IndexByte(r.rest, '\n') + 1
-	if end == 0 {
-		end = len(r.rest)
-	}
-	n := copy(p, r.rest[:end])
-	r.rest = r.rest[n:]
-	if n == end {
-		r.lines++
-	}
-	return n, nil
 }

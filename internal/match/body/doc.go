@@ -34,7 +34,7 @@
 // grammar (RFC 8259) and copies the bytes between edits. An object with a rename is scanned once more. Each pass is O(n).
 //
 // tidwall/sjson 1.2 and buger/jsonparser 1.6 silently accept invalid JSON, edit only the first duplicate, cannot rename, and need a
-// pass per operation. encoding/json/jsontext is experimental in Go 1.26, and would leave edits, white space and commas to us.
+// pass per operation. encoding/json/jsontext would leave edits, white space and commas to us.
 //
 // # What this package does not do
 //

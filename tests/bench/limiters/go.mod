@@ -1,9 +1,9 @@
 module weir/tests/bench/limiters
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/throttled/throttled/v2 v2.15.0
+	github.com/throttled/throttled/v2 v2.15.1
 	golang.org/x/time v0.16.0
 	weir v0.0.0
 	weir/tests/bench v0.0.0

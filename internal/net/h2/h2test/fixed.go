@@ -1,4 +1,4 @@
-// Package h2test has an HTTP/2 server for tests that count allocations.
+// Package h2test has an HTTP/2 server for tests that count allocations, and a client that can send extended CONNECT.
 package h2test
 
 import (

@@ -1,7 +1,7 @@
 // Pins the Jaeger that `make test-jaeger` builds.
 module weir/jaeger
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/jaegertracing/jaeger/cmd/jaeger
 

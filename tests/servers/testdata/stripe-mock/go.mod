@@ -1,7 +1,7 @@
 // This module pins the stripe-mock that the tutorial on payments is tested against.
 module weir/tests/servers/testdata/stripe-mock
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/stripe/stripe-mock
 
@@ -15,6 +15,6 @@ require (
 	github.com/lestrrat-go/structinfo v0.0.0-20190212233437-acd51874663b // indirect
 	github.com/pkg/errors v0.8.1-0.20170505043639-c605e284fe17 // indirect
 	github.com/stretchr/testify v1.3.0 // indirect
-	github.com/stripe/stripe-mock v0.203.0 // indirect
+	github.com/stripe/stripe-mock v0.208.0 // indirect
 	github.com/xeipuuv/gojsonschema v1.2.0 // indirect
 )

@@ -130,6 +130,9 @@ dimensions:                     # request properties that identify a client, for
   - name: tenant
     from: header:x-tenant
     default: anonymous          # value when the request has none; without a default, policies count it by address
+  #- name: customer
+  #  from: header:x-customer
+  #  trusted: true              # the proxy names the customer, whose plan and custom limits then apply
   #- name: version
   #  from: 'expr: request.path.split("/")[1]' # CEL expression that returns a string; can use the dimensions above it
   #- name: model

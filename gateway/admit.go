@@ -108,9 +108,15 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 	return v
 }
 
-// authorize applies what follows from the caller: its blocks, its token and its plan. The request need not have a route.
+// authorize applies what follows from the caller: the customer that a proxy has named, its blocks, its token and its plan.
+// The request need not have a route.
 func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdict) {
 	a.Block = nil
+	if s.Rules.TrustsCustomer() {
+		if v = s.Auth.AdmitFromProxy(r); v.Refuses() {
+			return v
+		}
+	}
 	if a.paths != nil || !s.Blocks.IsEmpty() {
 		v, a.Block = s.admitPaths(r, &a.Match)
 	}
@@ -139,12 +145,7 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 	if r.Caller.Plan == "" {
 		return verdict.Verdict{}
 	}
-	for _, other := range a.others() {
-		if v = s.applyPlan(r, other); v.Refuses() {
-			return v
-		}
-	}
-	return s.applyPlan(r, a.Route)
+	return s.applyPlans(r, &a.Match)
 }
 
 // admitSpareName applies the blocks of the customer that a token beside the proof names. The endpoint may take the request for theirs.
@@ -156,9 +157,19 @@ func (s *Snapshot) admitSpareName(r *request.Request) (verdict.Verdict, *blockli
 	return v, block
 }
 
+// applyPlans applies the caller's plan at each route whose guards the request must pass.
+func (s *Snapshot) applyPlans(r *request.Request, m *Match) verdict.Verdict {
+	for _, other := range m.others() {
+		if v := s.applyPlan(r, other); v.Refuses() {
+			return v
+		}
+	}
+	return s.applyPlan(r, m.Route)
+}
+
 // applyPlan applies the caller's plan. Plans restrict only routes with auth. route may be nil.
 func (s *Snapshot) applyPlan(r *request.Request, route *Route) verdict.Verdict {
-	if route == nil || route.Auth == nil {
+	if route == nil || (route.Auth == nil && !route.Conf.Usage) {
 		return s.Policies.ApplyPlan(r, nil)
 	}
 	return s.Policies.ApplyPlan(r, route.Conf)

@@ -32,7 +32,8 @@ type check struct {
 }
 
 // Check charges a request that is only described. See [policy.Set.Check]. With a field for a credential, it is admitted as it would
-// be behind another proxy. Without one, the asker answers for the caller, and only ranges and blocks apply.
+// be behind another proxy. Without one, the asker answers for the caller, and only ranges and blocks apply,
+// besides the terms of a trusted customer.
 func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 	isStrict := s.Conf.AuthSettings().StrictChecks
 	c := check{snapshot: s, question: &q, isEmpty: q.EmptyCredential || isStrict}
@@ -92,7 +93,7 @@ func (c *check) findRoute(r *request.Request) {
 	c.unrouted = cmp.Or(dots, c.unrouted)
 }
 
-// screen applies ranges and blocks to a check without a credential.
+// screen applies ranges, blocks and the terms of a trusted customer to a check without a credential.
 func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 	if r.Client.IsValid() && !c.passesListener(r) {
 		return deniedAtListener
@@ -106,7 +107,13 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 		c.snapshot.Blocks.NoteMissingAddress(r.Start)
 	}
 	if !v.Refuses() {
+		v = c.snapshot.Auth.AdmitFromProxy(r)
+	}
+	if !v.Refuses() {
 		v, c.Block = c.snapshot.admitPaths(r, &c.Match)
+	}
+	if !v.Refuses() {
+		v = c.snapshot.applyPlans(r, &c.Match)
 	}
 	if !v.Refuses() {
 		v = c.admitEndpoint(r)

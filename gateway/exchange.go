@@ -291,7 +291,7 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	if v.Pool != nil {
 		e.Pool = v.Pool.Name
 	}
-	if r.Caller.Proof != request.NotAsked {
+	if r.Caller.Proof != request.NotAsked || r.Caller.IsFromProxy {
 		x.describeCaller(e)
 	}
 	if x.limit != nil {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -181,7 +182,7 @@ func (x *exchange) describeCaller(e *entry) {
 		return value
 	}
 	e.Auth = r.Caller.Proof.String()
-	e.Customer = shown(secret.customer, r.Caller.Name)
+	e.Customer = shown(secret.customer, cmp.Or(r.Caller.Name, r.Caller.CustomerName()))
 	e.Plan = shown(secret.plan, r.Caller.Plan)
 	e.KeyID = shown(secret.keyID, r.Caller.KeyID)
 }

@@ -314,6 +314,9 @@ func (x *exchange) describeHit(r *request.Request, i int, hasRule bool) (admitte
 	if !v.Refuses() {
 		v = x.snapshot.authorize(r, &a)
 	}
+	if r.Caller.IsFromProxy && call.NameFromProxy() == r.Caller.Customer.Name {
+		call.SetCustomerFromProxy(r.Caller.Customer)
+	}
 	return !v.Refuses()
 }
 

@@ -170,7 +170,7 @@ func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
 	case c != nil:
 		a.caller.Customer, a.caller.Plan = c, cmp.Or(c.Plan, a.conf.DefaultPlan)
 	case customers.Deleted(name):
-		return forbidden("the customer was deleted")
+		return deleted
 	case customers.Incomplete() && (a.set.hasPlans || a.conf.UnknownCustomer == "deny"):
 		return unavailable(notLoaded)
 	case a.conf.UnknownCustomer == "deny":
@@ -183,7 +183,7 @@ func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
 
 func (a *attempt) checkSuspension() verdict.Verdict {
 	if c := a.caller.Customer; c != nil && c.Suspended {
-		return forbidden("the customer is suspended")
+		return suspended
 	}
 	return verdict.Verdict{}
 }
@@ -215,6 +215,11 @@ func (a *attempt) guessedWrong(detail string) verdict.Verdict {
 	}
 	return a.invalid(detail)
 }
+
+var (
+	deleted   = forbidden("the customer was deleted")
+	suspended = forbidden("the customer is suspended")
+)
 
 func forbidden(detail string) verdict.Verdict {
 	return verdict.Verdict{Reason: verdict.Forbidden, Detail: detail}

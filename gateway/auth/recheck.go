@@ -30,7 +30,7 @@ func (s *Set) Holds(req *request.Request, route *Route) bool {
 	switch {
 	case v.Refuses() && v.Status != 0:
 		return true
-	case v.Refuses(), req.Caller.Customer != nil && a.caller.Customer == nil: // the customer has been deleted
+	case v.Refuses(), req.Caller.ProvenCustomer() != nil && a.caller.Customer == nil: // the customer has been deleted
 		return false
 	}
 	req.SetCaller(a.caller)
@@ -52,7 +52,7 @@ func (s *Set) holdsWithoutAuth(req *request.Request) bool {
 	if c := customers.Customer(caller.Name); c != nil {
 		return !c.Suspended
 	}
-	return caller.Customer == nil && !customers.Deleted(caller.Name) // a token may name a customer that never existed
+	return caller.ProvenCustomer() == nil && !customers.Deleted(caller.Name) // a token may name a customer that never existed
 }
 
 // reprove checks the proof that admitted the request, if the route still accepts its kind.

@@ -58,7 +58,7 @@ type Explanation struct {
 	DefinedIn  string                     `json:"defined_in,omitempty" doc:"The file and line that define the route. Present only if the configuration includes other files."`
 	Uses       []config.SharedUse         `json:"uses,omitempty" doc:"The route_settings entries that the route uses."`
 	Considered []Rule                     `json:"considered,omitempty" doc:"The routes that match the host and path, in the order they were tried."`
-	Caller     *Caller                    `json:"caller,omitempty" doc:"The authentication result. Present only if the route uses authentication."`
+	Caller     *Caller                    `json:"caller,omitempty" doc:"The authentication result. Present only if the route uses authentication, or a trusted proxy has named a known customer."`
 	Block      *blocklist.View            `json:"block,omitempty" doc:"The block that would reject the request, if any."`
 	DeniedBy   []string                   `json:"denied_by,omitempty" doc:"The listeners whose allow or deny lists reject the client."`
 	Dimensions map[string]string          `json:"dimensions,omitempty" doc:"The request's dimension values, with secrets redacted."`
@@ -86,6 +86,8 @@ type Caller struct {
 	Plan     string   `json:"plan,omitempty" doc:"The customer's plan."`
 	KeyID    string   `json:"key_id,omitempty" doc:"The API key's ID. Also present if the key is no longer valid."`
 	Note     string   `json:"note,omitempty" doc:"Additional information about the authentication result."`
+
+	FromProxy bool `json:"from_proxy,omitempty" doc:"True if a trusted proxy has named the customer. That does not authenticate the request."`
 }
 
 // Rule is a route that was considered.
@@ -278,6 +280,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	var m gateway.Admission
 	proxies := func(l config.Listener) bool { return l.Name == q.Listener && l.Decide == "" }
 	by := auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true, AtProxyListener: slices.ContainsFunc(s.Conf.Listeners, proxies)}
+	if s.Rules.TrustsCustomer() { // The question's customer then applies on routes without auth too.
+		r.Assume(s.Rules.Index(config.CustomerDimension), q.Customer)
+	}
 	v := s.Admit(r, by, &m)
 	if !v.Refuses() && !m.Preflight {
 		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
@@ -302,7 +307,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 
 	// Caller.
 	e.Block = m.Block.View(s.Rules)
-	if r.Caller.Proof != request.NotAsked {
+	if r.Caller.Proof != request.NotAsked || r.Caller.IsFromProxy {
 		e.describeCaller(s, m.Route, &r.Caller)
 	}
 	if m.Identified {
@@ -456,11 +461,12 @@ func (e *Explanation) describeDimensions(r *request.Request) {
 }
 
 func (e *Explanation) describeCaller(s *gateway.Snapshot, rt *gateway.Route, c *request.Caller) {
-	e.Caller = &Caller{Accepted: []string{}, Proof: c.Proof.String(), Customer: c.Name, Plan: c.Plan, KeyID: c.KeyID}
+	e.Caller = &Caller{Accepted: []string{}, Proof: c.Proof.String(), Customer: c.CustomerName(), Plan: c.Plan, KeyID: c.KeyID}
+	e.Caller.FromProxy = c.IsFromProxy
 	if rt.Auth != nil { // otherwise the path is a spelling of another route, which has
 		e.Caller.Accepted = rt.Conf.Auth.Require
 	}
-	if c.Name != "" && s.Rules.Secrets.Dimension("customer") {
+	if e.Caller.Customer != "" && s.Rules.Secrets.Dimension("customer") {
 		e.Caller.Customer = "[redacted]"
 	}
 	switch {

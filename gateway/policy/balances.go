@@ -199,11 +199,16 @@ func (s *Set) defaultPlanOf(p *policy) (plan string) {
 	lowest := uint64(math.MaxUint64) // So is Unlimited.
 	for i := range s.conf.Routes {
 		r := &s.conf.Routes[i]
-		if r.Auth == nil || r.Usage || len(p.Routes) > 0 && !slices.Contains(p.Routes, r.Name) {
+		hasCustomers := r.Auth != nil || s.rules.TrustsCustomer()
+		if !hasCustomers || r.Usage || len(p.Routes) > 0 && !slices.Contains(p.Routes, r.Name) {
 			continue
 		}
-		if limit := uint64(PlanLimit(s, p.Name, r.Auth.DefaultPlan)); limit <= lowest {
-			plan, lowest = r.Auth.DefaultPlan, limit
+		var name string
+		if r.Auth != nil {
+			name = r.Auth.DefaultPlan
+		}
+		if limit := uint64(PlanLimit(s, p.Name, name)); limit <= lowest {
+			plan, lowest = name, limit
 		}
 	}
 	return plan

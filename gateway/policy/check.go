@@ -103,6 +103,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	if q.Screen != nil {
 		a.Refusal = q.Screen(r)
+		a.Caller = r.Caller
 		if a.Refusal.Refuses() {
 			return a
 		}

@@ -78,12 +78,13 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 	return all
 }
 
-// callerDims returns the built-in dimensions that are the same for all of a customer's requests.
+// callerDims returns the dimensions that are the same for all of a customer's requests.
 func (s *Set) callerDims() (dims []int) {
-	for _, name := range s.conf.CallerDimensions() {
-		if name == "customer" || name == "plan" {
-			dims = append(dims, s.rules.Index(name))
-		}
+	if s.customerDim >= 0 {
+		dims = append(dims, s.customerDim)
+	}
+	if i, ok := s.rules.Lookup("plan"); ok && s.rules.IsCallerDimension(i) {
+		dims = append(dims, i)
 	}
 	return dims
 }

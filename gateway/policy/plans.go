@@ -48,7 +48,7 @@ func (s *Set) compilePlans() {
 		s.plans[c.Name] = p
 	}
 	s.customerDim = -1
-	if slices.Contains(s.conf.CallerDimensions(), "customer") {
+	if slices.Contains(s.conf.CallerDimensions(), "customer") || s.rules.TrustsCustomer() {
 		s.customerDim = s.rules.Index("customer")
 	}
 }

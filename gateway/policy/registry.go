@@ -124,7 +124,7 @@ type Set struct {
 	forLimits map[time.Duration]string // the policies that count the limits in descriptors, by window
 
 	plans       map[string]*plan
-	customerDim int // the built-in dimension, or -1
+	customerDim int // the built-in or trusted dimension customer, or -1
 	copies      copies
 
 	formers []quota.Former

@@ -23,7 +23,7 @@ func (v *variant) tracked() busiest.Limit[*variant] {
 }
 
 func senderOf(r *request.Request) quota.Caller {
-	return quota.Caller{Customer: r.Caller.Name, Plan: r.Caller.Plan}
+	return quota.Caller{Customer: r.Caller.CustomerName(), Plan: r.Caller.Plan}
 }
 
 // sampleCaller counts a request that policies were charged for, if the tracker picks it.

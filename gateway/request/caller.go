@@ -9,15 +9,16 @@ import (
 	"weir/internal/net/http1"
 )
 
-// Caller is who a request has proven to be. The zero value is nobody, as on a route without auth.
+// Caller is who a request has proven to be, and whose limits apply to it. The zero value is nobody.
 type Caller struct {
 	Name     string             // the customer's; a token or certificate may name one that the directory lacks
-	Customer *customer.Customer // nil: the directory has none of that name
+	Customer *customer.Customer // nil: the directory has none of that name; see also IsFromProxy
 	Plan     string             // the customer's, or that of anonymous callers
 	KeyID    string             // "": the proof was no API key
 	Proof    Proof
 
 	UsedAuthorization bool // that field holds a key or password, which the endpoint must not get
+	IsFromProxy       bool // whether a trusted proxy has named Customer, which then says nothing about Name and Proof
 }
 
 // Proof is how a caller has proven who it is.
@@ -102,7 +103,11 @@ type Field struct{ Name, Value string }
 // SetCaller sets the caller, and forgets the dimensions that depend on it.
 func (r *Request) SetCaller(c Caller) {
 	r.Caller = c
-	r.forget(r.Rules.ofCaller)
+	stale := r.Rules.ofCaller
+	if c.Customer == nil { // Nothing overrules the customer that a check has named.
+		stale &^= r.Rules.trustedCustomer & r.assumed
+	}
+	r.forget(stale)
 	r.noteKey()
 }
 
@@ -194,7 +199,7 @@ func (r *Request) RemoveParams(names []string) {
 func (s *Rules) findCallerDimensions() {
 	for i := range s.Dimensions {
 		d := &s.Dimensions[i]
-		depends := d.from >= fromJWT || d.yields
+		depends := d.from >= fromJWT || d.yields || d.namesCustomer
 		if d.prog != nil {
 			for _, used := range d.prog.Uses() {
 				depends = depends || s.ofCaller&(1<<used) != 0

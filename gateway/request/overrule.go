@@ -43,4 +43,7 @@ func (r *Request) ContradictsKey() bool {
 }
 
 // FromCaller reports whether the proof decides dimension i of this request, so that nothing else may set it.
-func (r *Request) FromCaller(i int) bool { return r.sourceOf(&r.Rules.Dimensions[i]) >= fromCustomer }
+func (r *Request) FromCaller(i int) bool {
+	d := &r.Rules.Dimensions[i]
+	return r.sourceOf(d) >= fromCustomer || (d.namesCustomer && r.Caller.ProvenCustomer() != nil)
+}

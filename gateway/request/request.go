@@ -288,7 +288,15 @@ func (r *Request) ClusterHash(value string) limiter.Key {
 
 // Value works out a dimension. An empty value counts as none, or a client could leave its bucket by sending an empty header.
 func (r *Request) Value(d *Dimension) (v string) {
-	if d.trusted && !r.Trusted || d.readsBody && r.Body == nil && d.from != fromList {
+	if d.trusted {
+		if d.namesCustomer && r.Caller.Customer != nil {
+			return r.Caller.Customer.Name
+		}
+		if !r.Trusted {
+			return d.def
+		}
+	}
+	if d.readsBody && r.Body == nil && d.from != fromList {
 		return d.def
 	}
 	switch r.sourceOf(d) {

@@ -58,6 +58,9 @@ type Rules struct {
 	cookies     []string // cookies that limits go by
 	lists       []int    // the dimensions that list several sources outside the body
 
+	trustedCustomer uint64 // the bit of the dimension in which a proxy names the customer, or 0
+	ofPlan          uint64 // a bit for each dimension that depends on the caller's plan
+
 	everywhere   expr.Reads // what is guarded for all requests; the rest is guarded only where something reads it
 	limitHeaders []string   // the header fields that dimensions and policies read
 	onlyJSON     uint64     // a bit for each dimension that can't be read from a form
@@ -133,6 +136,8 @@ type Dimension struct {
 
 	yields  bool // to the owner of the request's API key
 	trusted bool // only requests from a trusted proxy have a value
+
+	namesCustomer bool // whether it is the trusted dimension customer
 }
 
 // IsVerified reports whether d's values come from checked credentials, so that a client can't make them up.
@@ -210,6 +215,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		s.guardSource(d)
 	}
 	s.findOverruled()
+	s.findTrustedCustomer()
 	s.findCallerDimensions()
 	s.Secrets = c.Secrets()
 	for i := range s.Dimensions {

@@ -42,8 +42,12 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		w.row("uses", shared.Name+": "+strings.Join(shared.Keys, ", "))
 	}
 	if c := e.Caller; c != nil {
-		w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid credential"), strings.Join(c.Accepted, ", ")))
-		if c.Customer != "" {
+		if c.Proof != "" || !c.FromProxy {
+			w.row("auth", fmt.Sprintf("%s; the route accepts %s", cmp.Or(c.Proof, "no valid credential"), strings.Join(c.Accepted, ", ")))
+		}
+		if c.FromProxy {
+			w.row("customer", callerLine(c.Customer, c.Plan, c.KeyID)+"; named by a trusted proxy")
+		} else if c.Customer != "" {
 			w.row("customer", callerLine(c.Customer, c.Plan, c.KeyID))
 		}
 		if c.Note != "" {

@@ -19,7 +19,7 @@ func (k *checker) checkPoolBy(r *Route, path string) {
 		k.fault(path+".pool_by", "no pool in `split` specifies which values of %s it serves%s", r.PoolBy,
 			inFile("; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`"))
 	}
-	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.PoolBy) {
+	if r.Auth == nil && k.c.NeedsAuth(r.PoolBy) {
 		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s%s", r.PoolBy,
 			inFile(": add `auth`, with `optional: true` if the route is public"))
 	}

@@ -30,7 +30,7 @@ func (k *checker) checkSticky(r *Route, path string) {
 	if len(r.Split) == 0 {
 		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set affinity_cookie or hash_on in the pool")
 	}
-	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
+	if r.Auth == nil && k.c.NeedsAuth(r.Sticky) {
 		k.fault(path, "the route has no authentication, so its requests have no %s%s", r.Sticky,
 			inFile(": add `auth`, with `optional: true` if the route is public"))
 	}

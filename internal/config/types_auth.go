@@ -170,6 +170,19 @@ func (c *Config) HasTokenKeys() bool { return c.JWT.HasKeys() }
 // CallerDimensions describe a proven caller. A file that defines one of these names keeps its own meaning of it.
 var CallerDimensions = []string{"customer", "plan", "key_id"}
 
+// TrustsCustomer reports whether the file's own dimension customer is trusted, so that a proxy selects the customer and its plan.
+func (c *Config) TrustsCustomer() bool {
+	return slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Name == CustomerDimension && d.Trusted })
+}
+
+// NeedsAuth reports whether a dimension is built in, and only requests on routes with auth have it.
+func (c *Config) NeedsAuth(dimension string) bool {
+	if !slices.Contains(CallerDimensions, dimension) || (dimension == "plan" && c.TrustsCustomer()) {
+		return false
+	}
+	return slices.Contains(c.CallerDimensions(), dimension)
+}
+
 // CallerDimensions returns the built-in dimensions that c has besides [BuiltinDimensions]. There are none without plans, customers
 // or a route with auth.
 func (c *Config) CallerDimensions() []string {

@@ -193,7 +193,8 @@ func (r *Registry) conf() *config.Config { return r.from.Config.Conf() }
 
 // needsStore reports whether requests depend on the store's customers and keys.
 func (r *Registry) needsStore() bool {
-	return slices.ContainsFunc(r.conf().Routes, func(route config.Route) bool { return route.Auth != nil })
+	conf := r.conf()
+	return conf.TrustsCustomer() || slices.ContainsFunc(conf.Routes, func(route config.Route) bool { return route.Auth != nil })
 }
 
 // Follow brings the directory to the store's state, and reports the commits that this process wrote.

@@ -80,7 +80,7 @@ func (r *Registry) lacksState() string {
 	return outcome + "it has no copy of the control store yet"
 }
 
-// Unready says why the gateway can't tell valid keys from others, or returns "". Without routes with auth, it need not.
+// Unready says why the gateway can't tell valid keys from others, or returns "". It is ready if no request needs the store.
 func (r *Registry) Unready() string {
 	if why := r.lacksState(); why != "" && r.needsStore() {
 		return why

@@ -79,7 +79,7 @@ func checkResult(r api.CheckRequest, answer policy.CheckAnswer) api.CheckResult 
 		Skipped:      answer.Skipped,
 		Headers:      answer.Fields,
 		Decisions:    make([]api.CheckDecision, 0, len(answer.Decisions)),
-		Customer:     answer.Caller.Name,
+		Customer:     answer.Caller.CustomerName(),
 		Plan:         answer.Caller.Plan,
 		KeyID:        answer.Caller.KeyID,
 		Block:        answer.Block,

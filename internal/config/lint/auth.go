@@ -32,10 +32,7 @@ func (c linter) warnOfAuth(warn func(path, format string, args ...any)) {
 // unprovenWarning says on which of the routes that it lists a policy counts by a caller that nobody proves, or returns "".
 func (c linter) unprovenWarning(p *config.Policy) string {
 	ofToken := c.IssuerDimensions()
-	isOfCaller := func(name string) bool { // The first test saves a search of all routes.
-		return slices.Contains(config.CallerDimensions, name) && slices.Contains(c.CallerDimensions(), name)
-	}
-	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return isOfCaller(name) || slices.Contains(ofToken, name) })
+	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return c.NeedsAuth(name) || slices.Contains(ofToken, name) })
 	if by < 0 || p.Mode == "off" {
 		return ""
 	}

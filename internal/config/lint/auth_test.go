@@ -23,6 +23,10 @@ func TestAuthWarnings(t *testing.T) {
 	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
 	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "always returns 401")
 
+	const byPlan = "policies: [{name: p, dimensions: [plan], limit: 1, routes: [open]}]\nplans: [{name: free}]\n"
+	f(open+byPlan, "routes without auth (open)")
+	f(open+byPlan+"trusted_proxies: [10.0.0.1]\ndimensions: [{name: customer, from: 'header:x-tenant', trusted: true}]", "")
+
 	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
 	f(bySubject, "add `auth: {require: [jwt]}` to the policy's routes")
 	f(strings.Replace(bySubject, "limit: 1", "limit: 1, routes: [api]", 1), "routes without auth that requires jwt (api)")

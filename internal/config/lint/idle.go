@@ -100,7 +100,7 @@ func (c linter) remedyForAbsent(name string, routes []string) string {
 		return "use the `customer` dimension"
 	case name == config.KeyDimension:
 		return "use the `ip` dimension, or define `key` under `dimensions`"
-	case slices.Contains(config.CallerDimensions, name) && !someRoute(hasAuth):
+	case c.NeedsAuth(name) && !someRoute(hasAuth):
 		return "add `auth` to the policy's routes"
 	case name == "key_id" && !takes("key"):
 		return "use the `customer` dimension"

@@ -49,6 +49,17 @@ func nginx(variables, rows string, policies ...string) Input {
 
 func run(in Input) *Report { return must(must(Read(in)).Simulate()) }
 
+func TestPlanOfATrustedCustomer(t *testing.T) {
+	const file = `trusted_proxies: [10.0.0.1]
+dimensions: [{name: customer, from: "header:x-tenant", trusted: true}]
+policies: [{name: rate, dimensions: [customer], limit: 1, window: 1h}]
+plans: [{name: gold, limits: {rate: {limit: 3}}}]`
+	const rows = "0 big gold; 1 big gold; 2 big gold; 3 new -; 4 new -"
+	if got := run(nginx("$http_x_tenant $plan", rows, file)).Refused; got != 1 {
+		t.Errorf("refused %d requests, want only the second one without a plan", got)
+	}
+}
+
 // The expected numbers come from an independent simulator with exact arithmetic.
 func TestRealLogs(t *testing.T) {
 	for log, want := range map[string]string{erddap: "10479 917 317 259 [5 3 1 0]", sites: "49101 3643 17817 1877 [66 39 27 20]"} {

@@ -118,7 +118,7 @@ tls:                            # for listeners with tls: true
 
 dimensions:                     # request properties that identify a client, for policies, hash_on and header templates
   # from: client_ip | "client_ip:24,56" (bits of IPv4, IPv6) | header:NAME | cookie:NAME | query:NAME | jwt:CLAIM | cert:cn
-  #       | host | path | method | route | expr: CEL
+  #       | host | path | path:PARAMETER | method | route | expr: CEL
   # built in: ip (IPv4 address, IPv6 /64), host, path, method, route, key (sent to the check API, unless you define your own)
   - name: api_key               # unique name; may contain lowercase letters, digits and underscores
     from: header:x-api-key
@@ -133,6 +133,8 @@ dimensions:                     # request properties that identify a client, for
   #- name: customer
   #  from: header:x-customer
   #  trusted: true              # the proxy names the customer, whose plan and custom limits then apply
+  #- name: org
+  #  from: path:org             # the parameter of routes such as /orgs/{org}/*
   #- name: version
   #  from: 'expr: request.path.split("/")[1]' # CEL expression that returns a string; can use the dimensions above it
   #- name: model

@@ -86,6 +86,7 @@ func (c *check) findRoute(r *request.Request) {
 	if c.unrouted.Reason == verdict.NoRoute && c.Route != nil {
 		r.Route = c.Route.Conf.Name
 		r.SetPath(c.respelling.path)
+		r.Respelled = c.respelling.path
 	}
 	if c.unrouted.Reason == verdict.NoRoute && !s.Auth.GuardsRoutes() {
 		c.unrouted = verdict.Verdict{}

@@ -100,6 +100,9 @@ func limitsByRoute(c *config.Config) (named map[string][]int, byRoute bool) {
 	for _, price := range allPrices(c) {
 		add(price.Routes)
 	}
+	for _, routes := range c.ParamRoutes() { // A request that slips to another route loses the dimension.
+		add(routes)
+	}
 	return named, byRoute
 }
 
@@ -116,6 +119,9 @@ func limitsReadPath(c *config.Config, routeName string) bool {
 			if from == "path" || strings.HasPrefix(from, "expr:") {
 				add(nil, from)
 			}
+		}
+		for _, r := range c.RoutesWithParam(&c.Dimensions[i]) {
+			add([]string{r.Name}, c.Dimensions[i].From)
 		}
 	}
 	for i := range c.Policies {

@@ -10,7 +10,7 @@ func (s *Rules) findOverruled() {
 	chosen := make([]bool, len(s.Dimensions))
 	for i := range s.Dimensions {
 		d := &s.Dimensions[i]
-		chosen[i] = d.from == fromHeader || d.from == fromCookie || d.from == fromQuery || d.from == fromList
+		chosen[i] = slices.Contains([]source{fromHeader, fromCookie, fromQuery, fromList, fromParam}, d.from)
 		if d.prog != nil {
 			reads := d.prog.Reads()
 			chosen[i] = len(reads.Headers)+len(reads.Query) > 0 || slices.ContainsFunc(d.prog.Uses(), func(used int) bool { return chosen[used] })

@@ -259,11 +259,16 @@ func (r *Request) Dimension(i int) (string, bool) {
 	}
 	d := &r.Rules.Dimensions[i]
 	v := r.Value(d)
-	isFinal := r.Route != "" || d.from < fromPath || d.from > fromExpr
+	isFinal := r.Route != "" || !d.dependsOnRoute()
 	if isFinal && !r.AwaitsBody(i) {
 		r.SetDimension(i, v)
 	}
 	return v, v != ""
+}
+
+// dependsOnRoute reports whether d's value may change when the route is found.
+func (d *Dimension) dependsOnRoute() bool {
+	return d.from == fromParam || (d.from >= fromPath && d.from <= fromExpr)
 }
 
 // SetDimension fixes the value of dimension i.
@@ -329,6 +334,8 @@ func (r *Request) Value(d *Dimension) (v string) {
 		v = r.host
 	case fromPath:
 		v = r.path
+	case fromParam:
+		v = d.param.value(r)
 	case fromMethod:
 		v = r.Method()
 	case fromRoute:

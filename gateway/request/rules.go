@@ -85,7 +85,8 @@ const maxDimensions = 64
 type source int8
 
 const (
-	fromList source = iota - 3 // Meaning has fixed these numbers, so a new source goes first
+	fromParam source = iota - 4 // Meaning has fixed these numbers, so a new source goes first
+	fromList
 	fromForm
 	fromJSON
 	fromClientIP
@@ -128,6 +129,7 @@ type Dimension struct {
 
 	path       *[]jsondoc.Step // fromJSON
 	sources    *[]Dimension    // fromList
+	param      *pathParam      // fromParam
 	listed     *[]string       // sorted; nil: any value
 	readsBody  bool            // by itself, rather than through another dimension
 	formats    Formats         // that the body must have, also for the dimensions that it uses
@@ -198,6 +200,9 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		d, err := s.NewDimension(&c.Dimensions[i])
 		if err != nil {
 			return nil, fmt.Errorf("dimension %s: %w", d.Name, err)
+		}
+		if routes := c.RoutesWithParam(&c.Dimensions[i]); routes != nil {
+			d.compileParam(routes)
 		}
 		if s.ReadsBody(d) {
 			s.ofBody |= 1 << (builtIn + i)

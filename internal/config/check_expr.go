@@ -67,7 +67,9 @@ func (k *checker) checkDimensions() {
 				}
 			}
 		}
-		if key, problem := d.normalizeProblem(); problem != "" {
+		read := *d
+		read.Normalize = d.Normalize || (IgnoresSpelling(k.c.RoutesWithParam(d)) && !slices.Contains(CallerDimensions, d.Name))
+		if key, problem := read.normalizeProblem(); problem != "" {
 			k.fault(path+key, "%s", problem)
 		}
 		k.checkText(path+".default", d.Default)
@@ -86,6 +88,7 @@ func (k *checker) checkDimensions() {
 		}
 	}
 	k.known.exprs = expressions{env: newEnv(k.known.dimensions.list)}
+	k.checkParamsInMatches()
 }
 
 // newEnv returns an environment of the dimensions that it takes: a name that it refuses has a fault already.
@@ -156,7 +159,7 @@ func (d *Dimension) normalizeProblem() (key, problem string) {
 	switch {
 	case !d.Normalize:
 		return "", ""
-	case slices.Contains(sourcesAlone, kind):
+	case slices.Contains(sourcesAlone, kind) && d.PathParam() == "":
 		return ".normalize", "a value from " + kind + " cannot be normalized: remove normalize"
 	case slices.Contains(CallerDimensions, d.Name):
 		return ".normalize", "the dimension " + d.Name + " is compared with names in their exact spelling: remove normalize"
@@ -177,7 +180,7 @@ func (d *Dimension) normalizeProblem() (key, problem string) {
 	return "", ""
 }
 
-const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, form:NAME, json:PATH, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
+const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, form:NAME, json:PATH, jwt:CLAIM, cert:cn, host, path, path:PARAMETER, method, route or \"expr: CEL\""
 
 // checkFrom checks the source of a dimension. Expressions may name the dimensions above them.
 func (k *checker) checkFrom(path string, d *Dimension) {
@@ -192,6 +195,8 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		if _, _, ok := ClientIPPrefix(arg); !ok {
 			k.fault(path, "%s is not a valid dimension source: use \"client_ip:24,56\", where the numbers are the prefix lengths for IPv4 (0 to 32) and IPv6 (0 to 128)", quote(d.From))
 		}
+	case hasArg && kind == "path":
+		k.checkPathParam(path, d)
 	case hasArg && slices.Contains(sourcesAlone, kind):
 		k.fault(path, "%s does not accept a name: use %s", kind, kind)
 	case !slices.Contains(sourcesOf, kind):

@@ -52,7 +52,7 @@ func (c *Config) isChosenByClient(d *Dimension, chosen []string) bool {
 	}
 	switch {
 	case d.Trusted:
-	case kind == "header" || kind == "query" || kind == "cookie":
+	case kind == "header" || kind == "query" || kind == "cookie" || d.PathParam() != "":
 		return isGuessable(arg)
 	case kind == "json" || kind == "form": // beside the customer, it only itemizes usage
 		return slices.Contains(CallerDimensions, d.Name) || len(c.Usage.By) == 1

@@ -69,9 +69,10 @@ const policyLimit = "policy "
 // It omits the policies for which counts is false.
 func (c *Config) limitsByRoute(counts func(*Policy) bool) routeset.Limits {
 	limits := routeset.Limits{}
+	params := c.ParamRoutes()
 	for i := range c.Policies {
 		if p := &c.Policies[i]; counts(p) {
-			for _, name := range p.Routes {
+			for _, name := range p.routesSingledOut(params) {
 				limits[name] = append(limits[name], policyLimit+p.Name)
 			}
 		}

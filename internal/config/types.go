@@ -186,7 +186,7 @@ type PoolTLS struct {
 // Dimension is a named property of a request.
 type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique name; may contain lowercase letters, digits and underscores"`
-	From    string `yaml:"from" required:"true" list:"true" doc:"where the value comes from: client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | form:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL, or a list of header, cookie, query, form and json sources"`
+	From    string `yaml:"from" required:"true" list:"true" doc:"where the value comes from: client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | form:N | json:PATH | jwt:CLAIM | cert:cn | host | path | path:PARAMETER (of the route's path) | method | route | descriptor | expr: CEL, or a list of header, cookie, query, form and json sources"`
 	Default string `yaml:"default" doc:"value to use when the request has none; without a default, the dimension is absent, and policies count a missing header, query parameter or cookie by the client's address"`
 	Secret  bool   `yaml:"secret" doc:"if true, the value is hashed in all output, including the usage store. Dimensions that look like credentials are hashed by default everywhere except in the usage store"`
 	Public  bool   `yaml:"public" sparse:"view" doc:"if true, the value is shown even if the dimension or its source looks like a credential"`

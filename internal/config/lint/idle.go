@@ -82,8 +82,11 @@ func (c linter) remedyForAbsent(name string, routes []string) string {
 		d := &c.Dimensions[i]
 		endsTLS := func(l config.Listener) bool { return l.TLS && l.Decide == "" }
 		seesCertificates := func(l config.Listener) bool { return endsTLS(l) && c.TLS.ClientAuthOf(&l).Verifies() }
+		isListed := func(r *config.Route) bool { return len(routes) == 0 || slices.Contains(routes, r.Name) }
 		switch {
 		case d.Default != "" || slices.Contains(config.CallerDimensions, name):
+		case d.PathParam() != "" && !slices.ContainsFunc(c.RoutesWithParam(d), isListed):
+			return "add the parameter {" + d.PathParam() + "} to the paths of the policy's routes"
 		case strings.HasPrefix(d.From, "cert:") && !slices.ContainsFunc(c.Listeners, endsTLS):
 			return "set `tls: true` on a listener"
 		case strings.HasPrefix(d.From, "cert:") && !slices.ContainsFunc(c.Listeners, seesCertificates):

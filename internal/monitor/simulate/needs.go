@@ -133,6 +133,10 @@ func (n needs) source(from string) []field {
 			return nil
 		}
 		return n.routes()
+	case "path":
+		if arg != "" { // The route's pattern finds the parameter.
+			return append(n.oneOf(accesslog.Path), n.source("route")...)
+		}
 	case "bytes":
 		return n.oneOf(accesslog.BytesOut)
 	}

@@ -60,6 +60,16 @@ plans: [{name: gold, limits: {rate: {limit: 3}}}]`
 	}
 }
 
+func TestDimensionFromAPathParameter(t *testing.T) {
+	const file = `dimensions: [{name: org, from: "path:org"}]
+routes: [{name: orgs, match: {path: "/orgs/{org}/*"}}, {name: rest}]
+policies: [{name: rate, dimensions: [org], limit: 1, window: 1h}]`
+	const rows = "0 /orgs/acme/a; 1 /orgs/ACME/b; 2 /orgs/other/a; 3 /acme; 4 /acme"
+	if got := run(nginx("$request_uri", rows, file)).Refused; got != 1 {
+		t.Errorf("refused %d requests, want only the second one of acme", got)
+	}
+}
+
 // The expected numbers come from an independent simulator with exact arithmetic.
 func TestRealLogs(t *testing.T) {
 	for log, want := range map[string]string{erddap: "10479 917 317 259 [5 3 1 0]", sites: "49101 3643 17817 1877 [66 39 27 20]"} {

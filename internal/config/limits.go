@@ -50,6 +50,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 			parts.readAddressLists(rest)
 			k.addressFiles = parts.addressFiles
 			decode(rest, &c, faults)
+			c.Listeners = namedListeners(root)
 		}
 		if len(policies)+len(nodes) > maxSections {
 			faults.add(yamltree.Start, "", "there are %d policies, but the limit is %d", len(policies)+len(nodes), maxSections)
@@ -163,6 +164,23 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 		}
 	}
 	return policies, rest
+}
+
+// namedListeners returns the listeners of a file, with only their names. Their other keys may need variables or certificates.
+func namedListeners(root *yaml.Node) (all []Listener) {
+	list, given := yamltree.Locate(root, "listeners")
+	if !given || list.Kind != yaml.SequenceNode {
+		return nil
+	}
+	for _, l := range list.Content {
+		if l = yamltree.Follow(l); l == nil || l.Kind != yaml.MappingNode {
+			continue
+		}
+		if name := yamltree.Follow(yamltree.Lookup(l, "name")); name != nil {
+			all = append(all, Listener{Name: name.Value})
+		}
+	}
+	return all
 }
 
 // withKeys returns a copy of a mapping without its other keys.

@@ -57,10 +57,14 @@ type reader struct {
 	table   *route.Table
 	by      [][]int // the dimensions that may name a client, best first
 
+	listeners    []string       // their names, in the order of the file
+	routesByName map[string]int // nil if no route depends on the listener
+
 	want     []field // the Ask depends on these
 	byStatus bool    // and on the status
 	matches  bool    // the current file has what the routes match on
 	hasPath  bool
+	byRoute  bool                // whether some policy depends on the route
 	formats  []*accesslog.Format // of the files so far
 	unseen   map[int]bool        // dimensions of policies that have had no value yet
 

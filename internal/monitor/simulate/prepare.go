@@ -60,7 +60,22 @@ func (rd *reader) compile(in Input) (err error) {
 	if rd.table, err = route.Compile(rules); err != nil {
 		return err
 	}
+	rd.noteListeners()
 	return rd.chooseClients(in.By)
+}
+
+// noteListeners prepares chooseListener, if some route is limited to listeners.
+func (rd *reader) noteListeners() {
+	if !slices.ContainsFunc(rd.conf.Routes, func(r config.Route) bool { return len(r.Match.Listeners) > 0 }) {
+		return
+	}
+	for i := range rd.conf.Listeners {
+		rd.listeners = append(rd.listeners, rd.conf.Listeners[i].Name)
+	}
+	rd.routesByName = map[string]int{}
+	for i := range rd.conf.Routes {
+		rd.routesByName[rd.conf.Routes[i].Name] = i
+	}
 }
 
 // neededBy returns the dimensions that a request must have for a limit to apply.
@@ -170,6 +185,10 @@ func (rd *reader) chooseFields() {
 	if rd.routes(); len(rd.conf.TrustedProxies) > 0 {
 		rd.source("header:x-forwarded-for")
 	}
+	rd.byRoute = slices.Contains(rd.want, accesslog.Route)
+	if rd.routesByName != nil { // The logged route tells the listener.
+		rd.oneOf(accesslog.Route)
+	}
 }
 
 // readsPlans reports whether each request gets the limits of the plan that the log names for it.
@@ -186,7 +205,7 @@ func (rd *reader) begin(file string, f *accesslog.Format, by []string) error {
 	if rd.readsPlans() && !f.Open && !f.Has(accesslog.Dimension("plan")) {
 		rd.warn("the log has no plans, so every request gets the policies' default limits: add --map plan=COLUMN")
 	}
-	mustMatch := len(rd.conf.Routes) > 0 && slices.Contains(rd.want, accesslog.Route) && !f.Has(accesslog.Route)
+	mustMatch := len(rd.conf.Routes) > 0 && rd.byRoute && !f.Has(accesslog.Route)
 	if matches, hasPath := mustMatch || len(rd.routes()) == 0, f.Has(accesslog.Path); matches != rd.matches || hasPath != rd.hasPath {
 		rd.matches, rd.hasPath = matches, hasPath
 		clear(rd.asks)

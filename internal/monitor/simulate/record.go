@@ -72,8 +72,8 @@ func (rd *reader) plan(r *accesslog.Record) int32 {
 	req, named := &rd.req, false
 	ok := rd.rebuild(r)
 	if ok && rd.matches {
-		if len(rd.conf.Listeners) > 0 { // Logs don't name the listener.
-			req.Listener = rd.conf.Listeners[0].Name
+		if rd.routesByName != nil {
+			rd.chooseListener(rd.value(r, accesslog.Route))
 		}
 		n, slashed := req.Match(rd.table, "")
 		isValid := req.Irregular == nil || req.Irregular.Fault == nil
@@ -105,6 +105,27 @@ func (rd *reader) plan(r *accesslog.Record) int32 {
 		rd.Asks, rd.unrouted = append(rd.Asks, ask), append(rd.unrouted, !ok)
 	}
 	return *last
+}
+
+// chooseListener gives rd.req a listener, which logs don't name. It takes the first one on which the request gets its logged route.
+// Otherwise it takes the first one that serves that route, or the first of all.
+func (rd *reader) chooseListener(loggedRoute string) {
+	req, names := &rd.req, rd.listeners
+	logged, isKnown := rd.routesByName[loggedRoute]
+	if isKnown {
+		if own := rd.conf.Routes[logged].Match.Listeners; len(own) > 0 {
+			names = own
+		}
+		for _, name := range names {
+			req.Listener = name
+			if n, _ := req.Match(rd.table, ""); n == logged {
+				return
+			}
+		}
+	}
+	if len(names) > 0 {
+		req.Listener = names[0]
+	}
 }
 
 // value returns a deciding field, or "".

@@ -70,6 +70,32 @@ policies: [{name: rate, dimensions: [org], limit: 1, window: 1h}]`
 	}
 }
 
+func TestRequestIsReplayedOnTheListenerOfItsRoute(t *testing.T) {
+	const file = `listeners: [{name: web, address: "${UNSET}"}, {name: inner, address: ":9000"}]
+routes:
+  - {name: shop, match: {path: "/shop/*", listeners: [web]}}
+  - {name: staff, match: {path: "/staff/*", listeners: [inner]}}
+  - {name: rest, match: {path: "/shop/*"}}
+`
+	for _, c := range []struct {
+		name, routes, variables, rows string
+		want                          int
+	}{
+		{"the second listener", "staff", "$request_uri $route", "0 /staff/a staff; 1 /staff/a staff", 1},
+		{"a policy for all routes", "", "$request_uri $route", "0 /staff/a staff; 1 /staff/a staff", 1},
+		{"a route that the first listener hides", "rest", "$request_uri $route", "0 /shop/a rest; 1 /shop/a rest; 2 /shop/a shop", 1},
+		{"the route that hides it", "shop", "$request_uri $route", "0 /shop/a shop; 1 /shop/a shop; 2 /shop/a rest", 1},
+		{"a renamed route", "shop", "$request_uri $route", "0 /shop/a store; 1 /shop/a store", 1},
+		{"a log without routes", "shop", "$request_uri", "0 /shop/a; 1 /shop/a", 1},
+	} {
+		policies := "policies: [{name: rate, limit: 1, window: 1h, routes: [" + c.routes + "]}]"
+		in := nginx(c.variables, c.rows, file+policies)
+		if got := run(in).Refused; got != c.want {
+			t.Errorf("%s: refused %d requests, want %d", c.name, got, c.want)
+		}
+	}
+}
+
 // The expected numbers come from an independent simulator with exact arithmetic.
 func TestRealLogs(t *testing.T) {
 	for log, want := range map[string]string{erddap: "10479 917 317 259 [5 3 1 0]", sites: "49101 3643 17817 1877 [66 39 27 20]"} {

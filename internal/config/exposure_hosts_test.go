@@ -230,6 +230,38 @@ func TestNewRouteThatSkipsAPolicy(t *testing.T) {
 	}
 }
 
+func TestNewServiceWithALimitOfItsOwn(t *testing.T) {
+	const (
+		app     = "{name: app, pool: p}"
+		service = "{name: reports, match: {path: '/reports/*'}, pool: green, auth: {require: [key]}}, "
+		own     = "{name: own, limit: 1, dimensions: [customer], routes: [reports]}"
+	)
+	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
+	t.Chdir(t.TempDir())
+	with := func(routes, policy string) *Config {
+		policies := "policies: [{name: rate, limit: 5, dimensions: [ip], routes: [app]}, " + policy + "]"
+		return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + routes + "]\n" + policies}.mustLoad(t)
+	}
+	before := with(app, "")
+	for _, c := range []struct {
+		name, route, policy string
+		isLost              bool
+	}{
+		{"other servers and its own limit", service, own, false},
+		{"the same servers", replace(service, "green", "p"), own, true},
+		{"some of the same servers", replace(service, "pool: green", "split: [{pool: green, weight: 1}, {pool: p, weight: 1}]"), own, true},
+		{"a fallback to the same servers", replace(service, "pool: green", "pool: green, fallback: {pool: p, on: [timeout]}"), own, true},
+		{"no limit", service, "", true},
+		{"a limit in shadow mode", service, replace(own, "limit:", "mode: shadow, limit:"), true},
+		{"a limit that is off", service, replace(own, "limit:", "mode: 'off', limit:"), true},
+	} {
+		all, _ := with(c.route+app, c.policy).exposedSince(before)
+		if got := strings.Contains(all.Error(), "policy rate"); got != c.isLost || (len(all) > 0) != c.isLost {
+			t.Errorf("%s: got %v, want a lost limit: %v", c.name, all, c.isLost)
+		}
+	}
+}
+
 func TestEditThatLiftsThePolicyOfAPublicRoute(t *testing.T) {
 	const data = "{name: data, match: {hosts: [a.test], path: '/d/*'}, pool: p}, "
 	const site = "{name: site, match: {hosts: [a.test]}, pool: p}, "

@@ -47,14 +47,18 @@ func (c *Config) newRouteSet() *routeset.Set {
 // forExposures returns what the search for exposures needs of the files.
 func (c *Config) forExposures() *exposure.Config {
 	kinds := map[string]string{}
+	enforced := map[string]bool{}
 	for i := range c.Policies {
-		kinds[policyLimit+c.Policies[i].Name] = c.Policies[i].kind()
+		p := &c.Policies[i]
+		kinds[policyLimit+p.Name] = p.kind()
+		enforced[policyLimit+p.Name] = p.Mode == "enforce"
 	}
 	isActive := func(p *Policy) bool { return p.Mode != "off" && !p.api }
 	return &exposure.Config{
 		Set:          c.RouteSet(),
 		Limits:       c.limitsByRoute(isActive),
 		PolicyKinds:  kinds,
+		Enforced:     enforced,
 		PathPrefixes: func(when string) []string { return expr.PathPrefixes(c.known.exprs.env, when) },
 	}
 }

@@ -11,10 +11,14 @@ import (
 // This file decides whether a request that gets past a protection reaches its application, and didn't before the edit.
 
 // isException reports whether the current route j is a harmless exception to a guard that is still there. It is not harmless if it
-// opens a part of the guard's application to anybody, or repeats the guard's access controls and lacks a limit.
+// opens a part of the guard's application to anybody, or repeats the guard's access controls and lacks a limit
+// on the same servers.
 func (s *comparison) isException(j int, q probe, p *protection) bool {
 	open := &s.now.Routes[j]
-	if p.successor < 0 || s.lacksOnlyALimit(open, p) {
+	if s.lacksOnlyALimit(open, p) {
+		return s.isNewLimitedService(j, q, p)
+	}
+	if p.successor < 0 {
 		return false
 	}
 	guard, table := &s.now.Routes[p.successor], s.now.Table()
@@ -32,6 +36,24 @@ func (s *comparison) isException(j int, q probe, p *protection) bool {
 	hasNarrowerPath := isPart || open.Match.HasPath() && routeset.Encloses(p.guard.Match.Path, open.Match.Path)
 	hasNarrowerMatch := guard.Match.Listeners == nil && guard.Match.When == "" && j < p.successor && table.Covers(p.successor, j)
 	return hasHost && hasNarrowerPath || hasNarrowerMatch
+}
+
+// isNewLimitedService reports whether the current route j is new, has other servers than p's application, and has an enforced policy.
+// That policy takes the place of p's policies, but not of a price or of a plan's exclusion.
+func (s *comparison) isNewLimitedService(j int, q probe, p *protection) bool {
+	servers := s.now.Servers()[j]
+	if s.predecessors[j] >= 0 || len(servers) == 0 {
+		return false
+	}
+
+	// If weir only decides, the other proxy chooses the servers.
+	if q.listener.Decides || routeset.Intersect(servers, p.servers) || routeset.Intersect(servers, p.movedTo) {
+		return false
+	}
+	own := s.now.Limits[s.now.Routes[j].Name]
+	isNoPolicy := func(limit string) bool { return s.now.PolicyKinds[limit] == "" && s.was.PolicyKinds[limit] == "" }
+	isEnforced := func(limit string) bool { return s.now.Enforced[limit] }
+	return slices.ContainsFunc(own, isEnforced) && !slices.ContainsFunc(without(p.limits, own), isNoPolicy)
 }
 
 // isGuardsRequest reports whether the guard took q, perhaps in another spelling, and q newly reaches the application.

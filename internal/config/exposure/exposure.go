@@ -19,6 +19,9 @@ type Config struct {
 	// PolicyKinds maps each policy's text in Limits to one that is equal for policies which count the same thing.
 	PolicyKinds map[string]string
 
+	// Enforced has the texts in Limits of the policies that are not in shadow mode.
+	Enforced map[string]bool
+
 	// PathPrefixes returns the prefixes to which a route's condition confines the path, or nil. It may be nil.
 	PathPrefixes func(when string) []string
 }

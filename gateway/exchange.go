@@ -233,7 +233,7 @@ func (x *exchange) broke() bool {
 func (g *Gateway) report(x *exchange, end mono.Time, cached string, failed bool) {
 	out, trace, log := &x.relay.Outcome, &x.request.Trace, g.access.Load()
 	logged := x.visit.Degraded&load.AccessLog == 0 || failed || out.Status >= 500
-	failed = failed || out.Failure != ""
+	failed = failed || out.Failure != "" || x.request.ShadowRefusals != nil // These lines are never sampled.
 	logged = logged && log != nil && x.isRouteLogged() && log.Wants(out.Status, failed)
 	traced := trace.Sampled || trace.Recording && x.errorType() != ""
 	if !logged && !traced {
@@ -296,7 +296,13 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	}
 	if x.limit != nil {
 		e.Policy = x.limit.Policy
+		e.LimitWindow = x.limit.Window
+		if x.limit.Units != nil {
+			e.HasLimit = true
+			e.LimitUnits = x.limit.Units()
+		}
 	}
+	e.Shadow = r.ShadowRefusals
 	e.UserAgent, _ = r.Header("user-agent")
 	e.Referer, _ = r.Header("referer")
 	for policy, units := range x.bill.Charges {

@@ -338,6 +338,7 @@ func (x *exchange) chargeHits(domain *rlsDomain, isBlocked bool) verdict.Verdict
 		x.bill.FindPayer()
 	}
 	for n, h := range hits {
+		r.NoteShadowRefusal(h.Request.ShadowRefusals)
 		i := c.asked[n]
 		switch {
 		case !h.Applies:

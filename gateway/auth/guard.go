@@ -76,10 +76,10 @@ type failureLimit struct {
 
 func newFailureLimit(c config.Auth) failureLimit {
 	n := int64(c.Failures)
-	return failureLimit{
-		rate: limiter.Rate{N: n, Per: c.FailureWindow, Burst: n},
-		text: limitText(FailureLimit, fmt.Sprintf("%d invalid keys, tokens or passwords per %v", n, c.FailureWindow)),
-	}
+	text := limitText(FailureLimit, fmt.Sprintf("%d invalid keys, tokens or passwords per %v", n, c.FailureWindow))
+	text.Units = func() int64 { return n }
+	text.Window = c.FailureWindow.String()
+	return failureLimit{rate: limiter.Rate{N: n, Per: c.FailureWindow, Burst: n}, text: text}
 }
 
 func limitText(name, allows string) verdict.Limit {

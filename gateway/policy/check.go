@@ -152,6 +152,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	b.count(r, ds, refused)
 	if spends {
+		b.noteRefusals(r, ds, refused)
 		noteCaller(s.registry.callers, r, b.uses, 1)
 		used := usage.Counts{Requests: 1}
 		if refused >= 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
@@ -219,6 +220,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 	p.tag = c.Action == "tag" && !p.shadow
 	p.soft = p.tag || p.shadow
 	p.needsPeers = needsPeers(c)
+	p.nameAsList = []string{c.Name}
 	if !p.seats {
 		p.window = c.Window.String()
 	}
@@ -392,6 +394,10 @@ var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 *
 // describe says what v allows, for RateLimit-Policy and for people.
 func (v *variant) describe() {
 	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows(strconv.FormatInt(v.Limit, 10))}
+	v.text.Units = v.appliedLimit
+	v.text.Window = v.policy.window
+	v.adapts = v.policy.Algorithm == "adaptive"
+	v.salt = rand.Uint64()
 	v.field = v.policyField()
 	if v.policy.Penalty != nil {
 		v.penaltyText = v.text

@@ -21,6 +21,9 @@ type decision struct {
 	queues bool // whether some policy has a queue
 	paced  bool // whether some use isPaced
 
+	hasShadow bool // whether some use is in shadow mode
+	isRetry   bool // whether the bill is for a retry, whose refusal the client doesn't see
+
 	isUncounted bool // whether the metrics lack the request, because a queue may still refuse it
 
 	decided   mono.Time // time of the last take
@@ -64,6 +67,9 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verd
 	b.hasTurn = b.queues && refused < 0 && b.mustWait(ds)
 	b.isUncounted = b.hasTurn
 	b.count(r, ds, refused)
+	if refused >= 0 || b.hasShadow {
+		b.noteRefusals(r, ds, refused)
+	}
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
 		v = b.refusal(refused, ds[refused].Retry)
@@ -154,6 +160,9 @@ func (b *Bill) add(u *use) {
 	}
 	b.penalties.apply = b.penalties.apply || u.p.penalty != nil
 	b.policies += u.p.item
+	if u.v.soft && u.inShadow() {
+		b.hasShadow = true
+	}
 	b.probes = b.probes || u.probes
 	if u.p.books || u.p.retriesFor > 0 {
 		b.queues = true

@@ -397,6 +397,9 @@ func (h *Hit) finish(callRefused bool) {
 	}
 	if h.Spends() && (kept || h.refused >= 0) {
 		b.count(r, h.decisions, h.refused)
+		if !h.Served {
+			b.noteRefusals(r, h.decisions, h.refused)
+		}
 		sampleCaller(b.set.registry.callers, r, b.uses)
 	}
 	b.Settle(r.Start)

@@ -224,6 +224,9 @@ func (b *Bill) refuseLate(at int, retry time.Duration) verdict.Verdict {
 		b.isUncounted = false
 		b.countDecisions(b.decisions(), at)
 	}
+	if !b.isRetry {
+		b.noteRefusal(b.req, at)
+	}
 	b.leaveLines(now)
 	b.local.Decline(at, now)
 	b.Refund(now)

@@ -155,7 +155,11 @@ func (b *Bill) imposePenalties(r *request.Request, ds []limiter.Decision, refuse
 
 // offenderName names r's key at p. The one key of a policy without dimensions is *.
 func offenderName(r *request.Request, p *policy) string {
-	name := appendValues(nil, r, p.dims)
+	return storedName(appendValues(nil, r, p.dims))
+}
+
+// storedName returns the name of a key as bounded, valid text.
+func storedName(name []byte) string {
 	return cmp.Or(strings.ToValidUTF8(string(name[:min(len(name), busiest.MaxNameBytes)]), "?"), "*")
 }
 

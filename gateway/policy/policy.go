@@ -51,6 +51,7 @@ type policy struct {
 	priority   request.Priority
 	wantsToken bool   // it or an ancestor depends on a token
 	window     string // in words; "" for seats
+	nameAsList []string
 
 	dims      []int
 	omittable uint64 // a bit for each of dims that the client's address can stand in for
@@ -117,6 +118,8 @@ type variant struct {
 	hasAllShards bool           // whether limiter has as many shards as the cores call for
 	counter      *counter       // of limiter; nil if that has buckets
 	strict       *strict.Policy // if set, the store decides, and limiter only during an outage
+	salt         uint64         // random; it tells v's refusals from those under other numbers
+	adapts       bool           // whether the algorithm is adaptive
 	field        string         // its member of RateLimit-Policy
 	text         verdict.Limit
 	penaltyText  verdict.Limit // This is text for a key under a penalty.

@@ -10,6 +10,7 @@ import (
 
 	"weir/gateway/policy/busiest"
 	"weir/gateway/policy/quota"
+	"weir/gateway/policy/refusals"
 	"weir/gateway/policy/respell"
 	"weir/gateway/policy/traffic"
 	"weir/gateway/policy/turns"
@@ -46,6 +47,8 @@ type Registry struct {
 	Needs     *predict.Memory // of adaptive limits; optional, set it before Tick
 
 	LoadSignal func() string // name of the signal behind the load that Tick gets; optional, set it before Tick
+
+	Refusals *refusals.Store // optional; set it before the first request
 
 	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
 	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.

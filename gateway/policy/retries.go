@@ -61,6 +61,7 @@ func (r Retries) Charge(due mono.Time, c interface{ Gone() bool }) (end func(sen
 // plan returns the bill of one retry.
 func (r Retries) plan() *Bill {
 	b := &Bill{charged: charged{set: r.Of.set, req: r.Of.req}}
+	b.isRetry = true
 	for _, u := range r.Of.uses {
 		if u.chargesRetries() {
 			b.uses = append(b.uses, use{p: u.p, v: u.v, key: u.key, n: u.n, call: u.call, probes: u.probes, toppedUp: u.toppedUp})

@@ -88,6 +88,8 @@ type Facts struct {
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
 
+	ShadowRefusals []string // policies that would have refused it; see NoteShadowRefusal
+
 	Chain servicecall.Context // what the request inherits, and passes on to its calls
 
 	LatencyTarget time.Duration     // for the response head, from Arrived or Buffered; 0: none
@@ -138,6 +140,19 @@ func (r *Request) Reset() {
 	}
 	r.Facts = Facts{}
 	r.Switches = r.Switches[:0]
+}
+
+// NoteShadowRefusal adds policies to ShadowRefusals. It may keep the list, and never changes it.
+func (r *Request) NoteShadowRefusal(policies []string) {
+	if r.ShadowRefusals == nil {
+		r.ShadowRefusals = policies
+		return
+	}
+	for _, name := range policies {
+		if !slices.Contains(r.ShadowRefusals, name) {
+			r.ShadowRefusals = append(slices.Clip(r.ShadowRefusals), name)
+		}
+	}
 }
 
 // Detach copies the request out of the connection's read buffer, which can then be released.

@@ -114,6 +114,9 @@ type Limit struct {
 	Quoted string // Policy in quotes
 	Allows string // for example "5 per 10s"
 
+	Units  func() int64 // the limit that applies now; nil if it has no fixed number
+	Window string       // empty for a concurrency limit
+
 	IsPenalty bool // The client is under the policy's penalty.
 }
 

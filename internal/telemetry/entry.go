@@ -26,7 +26,11 @@ type Entry struct {
 	GRPC                      bool   // GRPCStatus is set
 	GRPCStatus                int
 	Route, Pool, Endpoint     string
-	Policy, Reason            string // the refusing policy, and the Weir-Reason token
+	Policy, Reason            string   // the refusing policy, and the Weir-Reason token
+	HasLimit                  bool     // whether LimitUnits is set
+	LimitUnits                int64    // the limit that refused
+	LimitWindow               string   // its window, if it has one
+	Shadow                    []string // policies in shadow mode that would have refused; at most 32 are written
 	RequestID, TraceID        string
 	Auth                      string     // how the caller proved who it is, or anonymous
 	Customer, Plan, KeyID     string     // of that caller
@@ -128,6 +132,13 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	dst = appendField(dst, `,"cache":`, e.Cache, maxWord)
 	dst = appendField(dst, `,"priority":`, e.Priority, maxWord)
 	dst = appendField(dst, `,"policy":`, e.Policy, maxWord)
+	if e.HasLimit {
+		dst = appendInt(dst, `,"limit":`, e.LimitUnits)
+		dst = appendField(dst, `,"limit_window":`, e.LimitWindow, maxWord)
+	}
+	if len(e.Shadow) > 0 {
+		dst = appendShadow(dst, e.Shadow)
+	}
 	dst = appendField(dst, `,"reason":`, e.Reason, maxWord)
 	dst = appendField(dst, `,"detail":`, e.Detail, maxText)
 	dst = appendField(dst, `,"error":`, e.Error, maxText)
@@ -224,6 +235,15 @@ func appendDimensions(dst []byte, all []EntryDimension) []byte {
 		sep = ","
 	}
 	return append(dst, '}')
+}
+
+func appendShadow(dst []byte, policies []string) []byte {
+	sep := `,"shadow":[`
+	for _, name := range policies[:min(len(policies), maxDimensions)] {
+		dst = appendString(append(dst, sep...), name, maxWord)
+		sep = ","
+	}
+	return append(dst, ']')
 }
 
 func appendCharges(dst []byte, all []EntryCharge) []byte {

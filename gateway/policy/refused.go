@@ -1,0 +1,231 @@
+package policy
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math"
+	"slices"
+	"strings"
+
+	"weir/gateway/policy/refusals"
+	"weir/gateway/request"
+	"weir/internal/base/credential"
+	"weir/limiter"
+)
+
+// This file records who was refused, and translates between an operator's words and the store's. See package refusals.
+
+// Where the limit of a refusal came from, apart from fromPlan and fromCustomer.
+const (
+	sourcePolicy   = "policy"
+	sourceOverride = "override"
+	sourcePenalty  = "penalty"
+	sourceAdaptive = "adaptive"
+	sourceRequest  = "request" // a descriptor of Envoy's has stated it
+)
+
+// refusalFlags are the properties of a refusal that its use doesn't have.
+type refusalFlags uint64
+
+const (
+	shadowRefusal refusalFlags = 1 << iota
+	penaltyRefusal
+	outageRefusal
+	badRequestRefusal
+)
+
+// noteRefusals records the use that has refused r, unless that is -1, and those that would have if they were enforced.
+func (b *Bill) noteRefusals(r *request.Request, ds []limiter.Decision, refused int) {
+	if refused >= 0 {
+		b.noteRefusal(r, refused)
+	}
+	if !b.hasShadow {
+		return
+	}
+	for i := range b.uses {
+		u := &b.uses[i]
+		if i == refused || ds[i].OK || !u.inShadow() || u.v.exempt || u.p.Action == "tag" {
+			continue
+		}
+		flags := shadowRefusal
+		if u.p.penalty.holds(u.key, b.decided) {
+			flags |= penaltyRefusal
+		}
+		b.set.recordRefusal(r, u, flags)
+	}
+}
+
+// noteRefusal records that use at has refused r.
+func (b *Bill) noteRefusal(r *request.Request, at int) {
+	var flags refusalFlags
+	if b.penalties.refused {
+		flags = penaltyRefusal
+	} else if b.failedClosed() {
+		flags = outageRefusal
+	}
+	b.set.recordRefusal(r, &b.uses[at], flags)
+}
+
+// recordRefusal counts a refusal. It allocates only for a subject's first one in a minute.
+func (s *Set) recordRefusal(r *request.Request, u *use, flags refusalFlags) {
+	if flags&shadowRefusal != 0 {
+		r.NoteShadowRefusal(u.p.nameAsList)
+	}
+	store := s.registry.Refusals
+	if store == nil {
+		return
+	}
+	limit := u.v.appliedLimit()
+	fingerprint := u.key.Lo ^ (u.v.salt + uint64(limit)<<8 + uint64(flags))
+	if name := r.Caller.CustomerName(); name != "" {
+		fingerprint ^= maphash.String(policySeed, name)
+	}
+	if !store.Repeat(fingerprint) {
+		store.Add(fingerprint, s.describeRefusal(cmp.Or(u.call, r), u, flags, limit))
+	}
+}
+
+// appliedLimit returns v's limit, which an adaptive policy may have changed.
+func (v *variant) appliedLimit() int64 {
+	if !v.adapts || v.Limit <= 0 {
+		return v.Limit
+	}
+	current, written := v.limiter.Spec().Rate, v.listed.spec.Rate
+	factor := float64(current.N) / float64(written.N) * float64(written.Per) / float64(current.Per)
+	return max(1, int64(math.Round(min(factor*float64(v.Limit), math.MaxInt64/2))))
+}
+
+func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, limit int64) refusals.Subject {
+	p, v := u.p, u.v
+	subject := refusals.Subject{
+		Key:      offenderName(r, p),
+		Customer: strings.Clone(s.customerName(r.Caller.CustomerName())),
+		Policy:   p.Name,
+		IsShadow: flags&shadowRefusal != 0,
+		Reason:   refusals.OverLimit,
+		Source:   s.sourceOf(v, r),
+		Limit:    v.Limit,
+		Burst:    v.Burst,
+		Window:   p.window,
+		Currency: chargedQuote(p.Policy, r).Currency(),
+	}
+	if limit != v.Limit {
+		subject.Adapted = limit
+	}
+	switch {
+	case flags&badRequestRefusal != 0:
+		subject.Reason = refusals.BadRequest
+	case flags&outageRefusal != 0:
+		subject.Reason = refusals.StoreUnavailable
+	case flags&penaltyRefusal != 0:
+		subject.Source = sourcePenalty
+	case limit < v.Limit:
+		subject.Source = sourceAdaptive
+	}
+	return subject
+}
+
+// sourceOf says where the numbers that v has for r come from.
+func (s *Set) sourceOf(v *variant, r *request.Request) string {
+	numbers, from := s.entitlementOf(r.Caller.Plan, r.Caller.Customer).numbers(v.listed, r.Start)
+	switch {
+	case numbers != v.declared:
+		return sourceRequest
+	case from != fromPolicy:
+		return from
+	case v.row > 0 || (v.base != nil && v.base.row > 0):
+		return sourceOverride
+	}
+	return sourcePolicy
+}
+
+// customerName returns a customer's name as the store of refusals has it.
+func (s *Set) customerName(name string) string {
+	const maxBytes = 128 // A token may choose it.
+	if name != "" && s.rules.Secrets.Dimension("customer") && !credential.IsHash(name) {
+		return s.shortHash(name)
+	}
+	return strings.ToValidUTF8(name[:min(len(name), maxBytes)], "?")
+}
+
+func (s *Set) shortHash(value string) string {
+	return string(s.rules.AppendHash(nil, value)[:credential.ShortHash])
+}
+
+// RefusalsOfCustomer returns the query for a customer's refusals.
+func (s *Set) RefusalsOfCustomer(name string) refusals.Query {
+	return refusals.Query{Customers: []string{name, s.customerName(name), s.shortHash(name)}}
+}
+
+// RefusalsOfKey returns the query for a key's refusals. The key may be a name, a customer, or the values of some dimensions.
+func (s *Set) RefusalsOfKey(key string) refusals.Query {
+	q := s.RefusalsOfCustomer(key)
+	q.Customers = append(q.Customers, credential.Shorten(key))
+	names := []string{credential.Shorten(key), s.shortHash(key)}
+	for _, p := range s.policies {
+		for _, values := range p.readings(key) {
+			names = append(names, s.nameOfValues(p.dims, values))
+		}
+		for _, dim := range p.dims {
+			names = append(names, s.nameOfValues([]int{dim}, []string{key}))
+		}
+	}
+	if _, isAddress := request.ParseAddr(key); isAddress {
+		names = append(names, s.nameOfValues([]int{request.IPDimension}, []string{addressMark + key}))
+	}
+	for _, name := range names {
+		q.Keys = append(q.Keys, storedName([]byte(name)))
+	}
+	slices.Sort(q.Keys)
+	q.Keys = slices.Compact(q.Keys)
+	return q
+}
+
+func (s *Set) nameOfValues(dims []int, values []string) string {
+	var name []byte
+	for i, dim := range dims {
+		name = appendName(name, i, s.rules, dim, s.canonical(dim, values[i]))
+	}
+	return string(name)
+}
+
+// NamesOfPolicy returns all names that a policy has had, given one of them. It is false if there is no such policy.
+func (s *Set) NamesOfPolicy(name string) ([]string, bool) {
+	if p := s.answeringTo(name); p != nil {
+		return p.Names(), true
+	}
+	return []string{name}, false
+}
+
+func (s *Set) answeringTo(name string) *policy {
+	if p := s.byName[name]; p != nil {
+		return p
+	}
+	for _, p := range s.byName {
+		if p.AnswersTo(name) {
+			return p
+		}
+	}
+	return nil
+}
+
+// UpdateRefusals gives rows the current names of their policies, and hashes the values that have become secret since.
+func (s *Set) UpdateRefusals(rows []refusals.Row) {
+	known := map[string]*policy{}
+	for i := range rows {
+		row := &rows[i]
+		p, isKnown := known[row.Policy]
+		if !isKnown {
+			p = s.answeringTo(row.Policy)
+			known[row.Policy] = p
+		}
+		row.Customer = s.customerName(row.Customer)
+		if p == nil {
+			continue
+		}
+		row.Policy = p.Name
+		if !row.IsRest && s.showsSecret(p, row.Key) {
+			row.Key = s.NameOf(p.Dimensions, row.Key)
+		}
+	}
+}

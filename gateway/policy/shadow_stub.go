@@ -1,0 +1,3 @@
+package policy
+
+func (u *use) inShadow() bool { return u.p.shadow }

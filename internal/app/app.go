@@ -33,6 +33,7 @@ import (
 	"weir/internal/app/metering"
 	"weir/internal/app/penalties"
 	"weir/internal/app/proxy"
+	"weir/internal/app/refusallog"
 	"weir/internal/app/reloader"
 	"weir/internal/app/secrets"
 	"weir/internal/app/simulator"
@@ -146,6 +147,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Usage:        usage.Recorder(),
 		Certificates: certificates,
 	}, allSinks)
+	refused := refusallog.New(p, refusallog.Sources{Gateway: gw, Fleet: cluster, Secret: identity.Secret})
 	callers := customers.New(p, customers.Sources{
 		Gateway:  gw,
 		Fleet:    cluster,
@@ -153,6 +155,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Store:    store,
 		Invoices: usage.Invoices,
 		History:  usage.PlanHistory,
+		Refusals: refused.OfCustomer,
 		Emit:     events.Emit,
 		EmitAll:  events.EmitAll,
 	})
@@ -249,6 +252,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		usage,    // starts after events has subscribed
 		counters,
 		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: live.Board().ApplyReset, Emit: events.Emit}),
+		refused,
 		requests,
 		changes.New(a.config, gw),
 		simulator.New(gw, cluster, a.config),

@@ -76,7 +76,7 @@ The examples in this help run on config.example.yaml. Those about billing use th
 		validateCommand(), diffCommand(), configCommand(), explainCommand(), reloadCommand(), schemaCommand(), translateCommand())
 	addGroup(root, "Control traffic",
 		policiesCommand(), checkCommand(), blockCommand(), unblockCommand(), blocksCommand(), penaltiesCommand(),
-		switchesCommand(), purgeCommand())
+		refusalsCommand(), switchesCommand(), purgeCommand())
 	addGroup(root, "Test limits", simulateCommand(), suggestCommand(), loadCommand())
 	addGroup(root, "Manage customers and billing", customersCommand(), apiKeysCommand(), usageCommand(), invoiceCommand())
 	addGroup(root, "Monitor", statusCommand(), poolsCommand(), routesCommand(), backpressureCommand(),

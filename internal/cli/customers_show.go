@@ -20,7 +20,7 @@ func customersShowCommand() *cobra.Command {
 	var gw apiFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "show NAME", Short: "Show a customer's plan, API keys, remaining limits and bill for this month", Args: customerName,
+		Use: "show NAME", Short: "Show a customer's plan, API keys, remaining limits, latest refusals and bill for this month", Args: customerName,
 		Example: "  weir customers show acme",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			reply, err := sendCustomers(cmd.Context(), &gw, api.GetCustomer, api.CustomerPath{Name: a[0]})
@@ -92,6 +92,16 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 	if len(c.TopUps) > 0 {
 		w.linef("")
 		addTopUpRows(w, c.TopUps...)
+	}
+	if len(c.Refusals.Rows) > 0 {
+		w.linef("")
+		addRefusalRows(w, c.Refusals.Rows)
+	}
+	if more := c.Refusals.Total - len(c.Refusals.Rows); more > 0 {
+		w.linef("and %d more: run weir refusals NAME to list them", more)
+	}
+	for _, gap := range refusalGaps(&c.Refusals) {
+		w.linef("%s", gap)
 	}
 
 	w.linef("")

@@ -93,6 +93,16 @@ func (f *Fleet) Lost() (names []string) {
 	return names
 }
 
+// Departed returns the names of the gateways that have shut down, as long as the cluster remembers them.
+func (f *Fleet) Departed() (names []string) {
+	for _, m := range f.members() {
+		if m.State == cluster.Left {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // ExpectsPeers reports whether the cluster has other gateways, or should have. Before Join, any address in join counts as one.
 func (f *Fleet) ExpectsPeers(join []string) bool {
 	if f == nil {

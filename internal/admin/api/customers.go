@@ -151,6 +151,7 @@ type CustomerDetails struct {
 	KeyCount int                    `json:"key_count" doc:"The total number of API keys that the customer has."`
 	Left     []policy.CustomerLimit `json:"left" doc:"The customer's limit and remaining units under each policy."`
 	TopUps   []TopUp                `json:"top_ups,omitempty" doc:"The customer's 100 most recent top-ups, newest first."`
+	Refusals Refusals               `json:"refusals" doc:"The customer's 10 latest runs of refusals in the last 14 days."`
 	Bill     CustomerBill           `json:"bill" doc:"The customer's charges for the current month so far."`
 }
 

@@ -36,6 +36,7 @@ interface Responses {
   plans: { plans: Plan[] };
   policies: Policy[];
   pools: Pool[];
+  refusals: Refusals;
   routes: Route[];
   status: {
     node: string;
@@ -79,6 +80,27 @@ type Limit = {
   distinct?: string;
 };
 type Penalty = { key: string; policy: string; mode: string; gateway?: string; strikes: number; until: string };
+interface Refusal {
+  key: string;
+  customer?: string;
+  policy: string;
+  first: string;
+  last: string;
+  count: number;
+  mode: 'enforce' | 'shadow';
+  reason: 'limited' | 'bad_request' | 'store_unavailable';
+  limit: number;
+  window?: string;
+  currency?: string;
+  source: string;
+}
+interface Refusals {
+  refusals: Refusal[];
+  total: number;
+  others: { count: number; mode: 'enforce' | 'shadow' }[];
+  missing: string[];
+  notes?: string[];
+}
 interface Policy extends Limit {
   name: string;
   dimensions: string[];
@@ -290,6 +312,7 @@ interface CustomerDetails extends CustomerSummary {
   key_count: number;
   left: Left[];
   top_ups?: TopUp[];
+  refusals: Refusals;
   bill: { month: string; invoices: Invoice[]; complete: boolean; closed: boolean; error?: string };
 }
 type TopUp = {

@@ -37,6 +37,7 @@ type Sources struct {
 	Store    *controlstore.Store
 	Invoices func(context.Context, url.Values) (*invoice.Statement, error)
 	History  func(ctx context.Context, name string) ([]customer.Period, error)
+	Refusals func(ctx context.Context, name string) api.Refusals
 	Emit     func(event.Event, events.Data)
 	EmitAll  emitAll
 }

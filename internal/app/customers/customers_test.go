@@ -114,7 +114,8 @@ func startWith(t *testing.T, text string) *fixture {
 		Invoices: func(context.Context, url.Values) (*invoice.Statement, error) {
 			return nil, fmt.Errorf("%w: the usage store is down", api.ErrUnavailable)
 		},
-		History: func(context.Context, string) ([]customer.Period, error) { return nil, nil },
+		History:  func(context.Context, string) ([]customer.Period, error) { return nil, nil },
+		Refusals: func(context.Context, string) api.Refusals { return api.Refusals{} },
 		Emit: func(e event.Event, _ events.Data) {
 			f.events = append(f.events, e.Type)
 			f.onEmit()

@@ -253,6 +253,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Keys = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
 	view.Left = r.limits(found)
+	view.Refusals = r.from.Refusals(c.Context(), p.Name)
 	r.credit.Describe(c.Context(), state, found, &view)
 	view.Bill = r.bill(c.Context(), p.Name, now)
 	return view, nil

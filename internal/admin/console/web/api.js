@@ -18,6 +18,7 @@ const EVERY = {
   customers: 15,
   anomalies: 15,
   plans: 15,
+  refusals: 30,
   invoice: 60,
   usage: 60,
   'usage/gaps': 60,

@@ -20,6 +20,7 @@ import { MONTH, UsageChart, usePeriod } from './history.js';
 import { Bill } from './invoice.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, useFocus } from './parts.js';
+import { refusalList } from './refusals.js';
 import { topUp, topUps } from './topups.js';
 
 /** @type {Record<string, string>} */
@@ -41,6 +42,7 @@ export function Customer({ id }) {
       h(Billed, { customer }),
       h(Used, { id }),
       topUps(customer),
+      t('section.all', t('h2', 'Latest refusals'), refusalList(customer.refusals, 'No refusals in the last 14 days.')),
       t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
     ),
   ]);

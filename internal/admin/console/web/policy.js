@@ -9,6 +9,7 @@ import { customerOf, KeyActions, partsOf, reset } from './keyactions.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useFocus, useOrder } from './parts.js';
+import { PolicyRefusals } from './refusals.js';
 import { WhatIf } from './whatif.js';
 
 const COUNTED = { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' };
@@ -34,6 +35,8 @@ export function PolicyDetail({ policy: p }) {
     byPlan && [t('h2', 'Limits by plan'), planLimits(p, plans)],
     t('h2', 'Busiest keys'),
     h(Keys, { policy: p }),
+    t('h2', 'Most refused in the last 24 hours'),
+    h(PolicyRefusals, { policy: p.name }),
     p.mode !== 'off' &&
       isRate(p) &&
       typeof p.limit === 'number' &&

@@ -14,6 +14,11 @@ func TestTutorialFrontDoor(t *testing.T) {
 	harness.FollowTutorial(t, "../docs/tutorials/front-door.md")
 }
 
+func TestTutorialRollOutALimit(t *testing.T) {
+	t.Parallel()
+	harness.FollowTutorial(t, "../docs/tutorials/roll-out-a-limit.md")
+}
+
 func TestTutorialSellAnAPI(t *testing.T) {
 	t.Parallel()
 	harness.FollowTutorial(t, "../docs/tutorials/sell-an-api.md")

@@ -548,7 +548,7 @@ policies:                       # limits; a request is charged to every policy t
       - when: cidr(ip, "10.0.0.0/8") # match only on values that clients can't forge
         name: office            # optional: keeps the override's buckets when its condition is edited
         limit: 5000             # or unlimited, which exempts the request; or 0, which refuses it
-        burst: 10000            # bucket size, in units or as a percentage of the parent's; defaults to limit
+        burst: 10000            # bucket size, in units or as a percentage of the parent's; defaults to limit, but a raise keeps a larger burst
   - name: per-user              # prevents bursts across minute boundaries
     dimensions: [user_id]
     algorithm: sliding_window
@@ -697,7 +697,7 @@ compress:                       # memory shared by all routes with compress: {en
 #    limits:                    # custom limits, keyed by policy name; they override the plan's limits
 #      monthly:                 # the policy's name
 #        limit: 5000            # overrides the plan's or the policy's limit; 0 refuses every request
-#        burst: 0               # default: same as limit
+#        burst: 0               # defaults to limit, but a raise keeps a larger burst
 #        until: 2027-02-01      # default: never
 #    keys:                      # weir api-keys generate prints a key and its hash
 #      - sha256: ${ACME_KEY_SHA256} # 64 hexadecimal digits

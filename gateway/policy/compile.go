@@ -336,7 +336,12 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 	if base != nil {
 		parent = base.declared
 	}
-	n := p.Numbers(row-1, parent)
+	written := p.Numbers(row-1, parent)
+	replaces := p.replacedBy(row, base)
+	n := written
+	for _, replaced := range replaces {
+		n = n.KeepingBurst(replaced.declared)
+	}
 	algorithm, ok := limiter.AlgorithmOf(p.Algorithm)
 	if !ok {
 		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
@@ -358,6 +363,8 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		}
 	}
 	v = &variant{Numbers: n, policy: p, row: row, base: base, spec: spec}
+	v.written = written
+	v.replaces = replaces
 	v.listed = v
 	v.declared = n
 	v.soft = p.soft
@@ -370,6 +377,23 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 	v.describe()
 	p.variants = append(p.variants, v)
 	return v, nil
+}
+
+// replacedBy returns the variants whose burst an override may keep. If only the policy's own limit is a share, the override has one
+// variant for all of the parent's overrides, so it replaces several.
+func (p *policy) replacedBy(row int, base *variant) []*variant {
+	if row == 0 || !p.Overrides[row-1].OmitsBurst() {
+		return nil
+	}
+	if !p.Relative(-1) {
+		return p.table[:1:1]
+	}
+	own := p.table[:p.columns:p.columns]
+	if base == nil {
+		return own
+	}
+	column := slices.Index(p.parent.table, base)
+	return own[column : column+1]
 }
 
 // locations caches time zones. With a new pointer each time, every reload would look like a change.

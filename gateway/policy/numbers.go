@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"math/rand/v2"
@@ -23,7 +24,7 @@ import (
 //  3. the limit of the caller's plan
 //  4. the policy's own
 //
-// Top-ups add to all but an override.
+// Top-ups add to all but an override. Numbers that name no burst keep that of the next in this list, unless they lower the limit.
 //
 // A share is taken of what the parent has for the same caller. Only an override may count apart: under the others a key has one
 // bucket, and the numbers are an argument of each charge.
@@ -118,26 +119,56 @@ func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from 
 // agreed is numbers without the top-ups of v's policy.
 func (e entitlement) agreed(v *variant, now mono.Time) (n config.Numbers, from string) {
 	p := v.policy
-	if v.row == 0 {
-		if l := e.ownLimit(p, now); l != nil {
-			n = config.Numbers{Limit: l.Limit, Burst: l.Burst}
-			if n.Limit == 0 {
-				n.Limit = config.ZeroLimit
-			}
-			return p.Replaced(n), fromCustomer
-		}
-		if e.plan != nil {
-			if n, ok := e.plan.limits[p.Name]; ok {
-				return p.Replaced(n), fromPlan
-			}
-		}
+	if v.row > 0 {
+		return e.overridden(v, now)
 	}
+	l := e.ownLimit(p, now)
+	if l == nil {
+		return e.planned(v, now)
+	}
+	n = config.Numbers{Limit: cmp.Or(l.Limit, config.ZeroLimit), Burst: l.Burst}
+	if !p.NeedsBurst(n) {
+		return p.Replaced(n), fromCustomer
+	}
+	without, _ := e.planned(v, now)
+	return p.Replaced(n).KeepingBurst(without), fromCustomer
+}
+
+// planned is agreed for a variant without an override, and ignores the customer's own limit for v's policy.
+func (e entitlement) planned(v *variant, now mono.Time) (n config.Numbers, from string) {
+	p := v.policy
+	isPlanned := false
+	if e.plan != nil {
+		n, isPlanned = e.plan.limits[p.Name]
+	}
+	if !isPlanned {
+		return e.configured(v, now)
+	}
+	if !p.NeedsBurst(n) {
+		return p.Replaced(n), fromPlan
+	}
+	without, _ := e.configured(v, now)
+	return p.Replaced(n).KeepingBurst(without), fromPlan
+}
+
+// overridden is agreed for a variant of an override.
+func (e entitlement) overridden(v *variant, now mono.Time) (n config.Numbers, from string) {
+	n, from = e.configured(v, now)
+	for _, replaced := range v.replaces {
+		without, _ := e.agreed(replaced, now)
+		n = n.KeepingBurst(without)
+	}
+	return n, from
+}
+
+// configured returns the numbers that are written for v's row, with shares taken of what the parent has for this caller.
+func (e entitlement) configured(v *variant, now mono.Time) (n config.Numbers, from string) {
 	if v.base != nil {
 		if parent, from := e.numbers(v.base, now); from != fromPolicy || parent != v.base.declared {
-			return p.Numbers(v.row-1, parent), from
+			return v.policy.Numbers(v.row-1, parent), from
 		}
 	}
-	return v.declared, fromPolicy
+	return v.written, fromPolicy
 }
 
 // lowestLimit returns the lowest number of units that v has for itself or under a plan, and at least 1.

@@ -98,6 +98,9 @@ type variant struct {
 	base           *variant // of the parent, if the numbers are a share of that
 	spec           limiter.Spec
 
+	written  config.Numbers // of its row, before an override keeps a burst
+	replaces []*variant     // those without an override, if its own override names no burst
+
 	listed    *variant       // in the policy's table: itself, or the one that it is a copy of
 	declared  config.Numbers // as the configuration or the customer has them
 	tier      *limiter.Tier  // nil: the numbers are the limiter's

@@ -248,7 +248,7 @@ func (f *termsFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.plan, "plan", "", `name of a plan in the configuration file, or "" for no plan`)
 	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; repeatable")
 	c.Flags().StringSliceVar(&f.limits, "limit", nil, "custom limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; repeatable")
-	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "burst for a custom limit, as POLICY=NUMBER (default: same as the limit)")
+	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "burst for a custom limit, as POLICY=NUMBER (default: the limit; a raise keeps a larger burst)")
 	c.Flags().StringVar(&f.until, "until", "", "when the custom limits expire: a date (00:00 in usage.timezone), a timestamp, or a duration such as 30d")
 }
 

@@ -213,8 +213,18 @@ func (b *policySet) take(i int) {
 	}
 	for j := range p.Overrides {
 		if o := &p.Overrides[j]; o.Burst == (Amount{}) {
-			o.Burst = o.Limit
+			p.deriveBurst(o)
 		}
+	}
+}
+
+// deriveBurst fills in the burst of an override that names none.
+func (p *Policy) deriveBurst(o *Override) {
+	o.Burst = o.Limit
+	o.omitsBurst = true
+	own := Numbers{Limit: o.Limit.Units, Burst: o.Limit.Units}
+	if n := own.KeepingBurst(Numbers{Limit: p.Limit.Units, Burst: p.Burst.Units}); n != own {
+		o.keptBurst = n.Burst
 	}
 }
 

@@ -127,6 +127,7 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 	o := make(object, 0, len(l.fields))
 	respond, isRespond := v.Interface().(Respond)
 	policy, _ := v.Interface().(Policy)
+	override, _ := v.Interface().(Override)
 	for i := range l.fields {
 		f := &l.fields[i]
 		value := v.Field(f.index)
@@ -140,6 +141,9 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		}
 		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
 			continue
+		}
+		if f.key == "burst" && override.keptBurst > 0 {
+			value = reflect.ValueOf(override.keptBurst)
 		}
 		isSparse := f.sparse == "view" && !isKept
 		if isSparse && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {

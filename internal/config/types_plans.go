@@ -20,7 +20,7 @@ type Plan struct {
 // PlanLimit is a plan's numbers for one policy.
 type PlanLimit struct {
 	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units allowed in each of the policy's windows; 0 refuses every request"`
-	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to 'limit'. Applies to token_bucket, leaky_bucket and adaptive"`
+	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to 'limit', or to the policy's larger burst if the plan doesn't lower the limit. Applies to token_bucket, leaky_bucket and adaptive"`
 }
 
 // The limits that are no positive number of units. They stand in PlanLimit.Limit, in the Limit of an Override, and in Numbers.
@@ -29,13 +29,16 @@ const (
 	ZeroLimit = -2 // written 0; the number 0 means that the key was left out
 )
 
-// Numbers returns the limit and the burst.
+// Numbers returns the limit and the burst, which is 0 if the plan names none. See [Policy.Replaced].
 func (l PlanLimit) Numbers() Numbers {
 	if l.Burst == nil {
-		return Numbers{Limit: l.Limit, Burst: l.Limit}
+		return Numbers{Limit: l.Limit}
 	}
 	return Numbers{Limit: l.Limit, Burst: *l.Burst}
 }
+
+// NeedsBurst reports whether a plan's or a customer's numbers lack a burst that p has a use for.
+func (p *Policy) NeedsBurst(n Numbers) bool { return n.Limit > 0 && n.Burst <= 0 && p.bursts() }
 
 // Replaced returns what p makes of a plan's or a customer's numbers: it ignores a burst that it has no use for.
 func (p *Policy) Replaced(n Numbers) Numbers {

@@ -70,9 +70,15 @@ type Policy struct {
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL condition that selects the requests to override"`
 	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
-	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'"`
+	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. An override that doesn't lower a client's limit also keeps its larger burst"`
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
+
+	omitsBurst bool  // whether Burst is only a copy of Limit
+	keptBurst  int64 // the policy's larger burst, which views show in place of that copy, or 0
 }
+
+// OmitsBurst reports whether the algorithm has a burst, and the override names none.
+func (o *Override) OmitsBurst() bool { return o.omitsBurst }
 
 // Penalty says how long a key is refused after it has exceeded its limit.
 type Penalty struct {
@@ -85,6 +91,15 @@ func (p *Penalty) Longest() time.Duration { return max(p.For, p.Max) }
 
 // Numbers are a limit and a burst in units. Both are Unlimited or ZeroLimit if the limit is.
 type Numbers struct{ Limit, Burst int64 }
+
+// KeepingBurst returns n, which names no burst, as it applies to a client that would otherwise have the numbers without.
+// Unless n lowers the limit, the client keeps a larger burst.
+func (n Numbers) KeepingBurst(without Numbers) Numbers {
+	if without.Limit > 0 && n.Limit >= without.Limit {
+		n.Burst = max(n.Burst, without.Burst)
+	}
+	return n
+}
 
 // Numbers returns the limit and burst under an override (-1 for none), with shares resolved against parent. Shares round down, to at
 // least 1. An omitted burst follows the limit. For algorithms without a burst, Burst equals Limit.

@@ -544,11 +544,12 @@ policies:                       # limits; a request is charged to every policy t
     max_wait: 0s                # maximum wait with action: queue, up to 1m; a longer wait rejects fewer requests but keeps more in the queue
     order: arrival              # who goes first in that queue: arrival | fair, which is by priority, tenant and weight
     priority: normal            # queue priority: critical | high | normal | low; defaults to the route's
-    overrides:                  # different limits for some requests; the first match wins. Not inherited
+    overrides:                  # a different limit or mode for some requests; the first match that sets each one wins. Not inherited
       - when: cidr(ip, "10.0.0.0/8") # match only on values that clients can't forge
         name: office            # optional: keeps the override's buckets when its condition is edited
         limit: 5000             # or unlimited, which exempts the request; or 0, which refuses it
         burst: 10000            # bucket size, in units or as a percentage of the parent's; defaults to limit, but a raise keeps a larger burst
+        mode: enforce           # enforce | shadow; defaults to the policy's. An override may set only the mode
   - name: per-user              # prevents bursts across minute boundaries
     dimensions: [user_id]
     algorithm: sliding_window

@@ -10,6 +10,7 @@ import (
 	"weir/gateway/auth"
 	"weir/gateway/cache/caching"
 	"weir/gateway/client"
+	"weir/gateway/doubts"
 	"weir/gateway/jsoncall"
 	"weir/gateway/logfields"
 	"weir/gateway/policy"
@@ -55,22 +56,23 @@ type exchange struct {
 // progress is what the pipeline itself remembers of a request.
 type progress struct {
 	Admission
-	snapshot     *Snapshot        // only the lean copy after releaseConfig, like Route
-	full         fullConfig       // set while a pause may have the request charged again
-	limit        *verdict.Limit   // that refused
-	detail       string           // of the refusal
-	logged       logfields.Kept   // of the endpoint's response
-	picked       *Target          // the route's first choice, or nil
-	fellBack     bool             // to another pool
-	substituted  bool             // a stale or fixed response stood in for the pool's
-	fromCache    bool             // a stored response was sent, or part of it
-	abandoned    bool             // whether the client left before its response began
-	countsStream bool             // whether the client's stream counts its buffer in the claim
-	authTime     time.Duration    // wait for the check of the credentials
-	pacedFor     time.Duration    // wait for bandwidth before the first attempt
-	waited       responses.Wait   // wait for the response headers, if it was measured
-	group        *pathgroup.Group // nil until Gateway.groupOf
-	groupID      uint32           // hash of that group and the route, or 0 if its pool needs none
+	snapshot     *Snapshot         // only the lean copy after releaseConfig, like Route
+	full         fullConfig        // set while a pause may have the request charged again
+	limit        *verdict.Limit    // that refused
+	detail       string            // of the refusal
+	logged       logfields.Kept    // of the endpoint's response
+	objections   policy.Objections // of the policies in shadow mode
+	picked       *Target           // the route's first choice, or nil
+	fellBack     bool              // to another pool
+	substituted  bool              // a stale or fixed response stood in for the pool's
+	fromCache    bool              // a stored response was sent, or part of it
+	abandoned    bool              // whether the client left before its response began
+	countsStream bool              // whether the client's stream counts its buffer in the claim
+	authTime     time.Duration     // wait for the check of the credentials
+	pacedFor     time.Duration     // wait for bandwidth before the first attempt
+	waited       responses.Wait    // wait for the response headers, if it was measured
+	group        *pathgroup.Group  // nil until Gateway.groupOf
+	groupID      uint32            // hash of that group and the route, or 0 if its pool needs none
 
 	forwardAuth bool             // the request is one that another proxy describes
 	usesCall    bool             // it is a gRPC call on a listener with decide: rls
@@ -155,8 +157,12 @@ func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 	if !isFree {
 		x.bill.Open(x.snapshot.Policies, &x.request)
 	}
-	if !v.Refuses() {
-		x.relay.Use(&cmp.Or(x.Route.lean, x.Route).Route)
+	if v.Refuses() {
+		return v
+	}
+	x.relay.Use(&cmp.Or(x.Route.lean, x.Route).Route)
+	if x.doubts != nil && !x.Preflight {
+		doubts.TryShadowed(&x.objections, x.Route.policies, &x.request, *x.doubts)
 	}
 	return v
 }
@@ -173,8 +179,10 @@ func (x *exchange) admitBody() verdict.Verdict {
 	if !reading.Any {
 		return verdict.Verdict{}
 	}
-	v := reading.CheckHead(r, x.client.Left())
+	length := x.client.Left()
+	v := reading.CheckHead(r, length)
 	if !reading.Enforced && (v.Refuses() || !x.relay.Reserve(reader)) {
+		rules.TryShadowed(&x.objections, r, length, nil)
 		return verdict.Verdict{}
 	}
 	if v.Refuses() {
@@ -199,7 +207,10 @@ func (x *exchange) admitBody() verdict.Verdict {
 	if n := len(r.Batch()); n > 0 && !x.relay.Hold(reader, n*jsoncall.Bytes) {
 		return recode.NoRoom
 	}
-	return x.snapshot.admitCalls(r, &reading, &x.Admission)
+	if v = x.snapshot.admitCalls(r, &reading, &x.Admission); !v.Refuses() {
+		rules.TryShadowed(&x.objections, r, length, text)
+	}
+	return v
 }
 
 // dropJSON frees a large body that no attempt can need again, unless something may still read it.

@@ -120,7 +120,7 @@ func limitsReadPath(c *config.Config, routeName string) bool {
 	}
 	for i := range c.Policies {
 		p := &c.Policies[i]
-		if p.Mode == "off" || p.Mode == "shadow" {
+		if !p.MayEnforce() {
 			continue
 		}
 		add(p.Routes, p.When, p.Cost)

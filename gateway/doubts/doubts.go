@@ -46,6 +46,19 @@ func (by *Readers) Resolve(r *request.Request, all []request.Doubt) verdict.Verd
 	return verdict.Verdict{}
 }
 
+// TryShadowed notes the policies in shadow mode that would refuse an admitted request for an ambiguous parameter or cookie.
+func TryShadowed(o *policy.Objections, policies *policy.Route, r *request.Request, all []request.Doubt) {
+	unknown := r.Rules.BodyParts()
+	for _, doubt := range all {
+		unknown.Add(doubt.Parts)
+	}
+	for _, doubt := range all {
+		if doubt.Why != "" {
+			o.TryAmbiguous(policies, r, &doubt.Parts, &unknown)
+		}
+	}
+}
+
 func (by *Readers) reads(r *request.Request, parts, unknown *expr.Parts) bool {
 	if parts.Dimensions&by.Dimensions != 0 || by.Priority != nil && by.Priority.DependsOn(parts) {
 		return true

@@ -42,6 +42,25 @@ type Reading struct {
 
 // Plan says what an admitted request needs of its body. q is nil unless the request is a check's.
 func (b *Rules) Plan(r *request.Request, blocks *blocklist.List, q *policy.CheckQuestion) Reading {
+	rd := b.demand(r, q)
+	if rd.Enforced || !b.policies.Enforced {
+		return rd
+	}
+
+	// A block applies to the whole route, even where the conditions of its limits don't hold. There it must not break other
+	// clients' requests, so it checks only the bodies that can be read.
+	if blocked := blocks.Dimensions(r.Rules) & r.Rules.BodyParts().Dimensions; blocked != 0 {
+		rd.Any = true
+		rd.Formats = r.Rules.FormatsOf(&expr.Parts{Dimensions: blocked})
+		if rd.Formats == request.OnlyJSON|request.OnlyForm {
+			rd.Formats = 0
+		}
+	}
+	return rd
+}
+
+// demand is Plan without the blocks.
+func (b *Rules) demand(r *request.Request, q *policy.CheckQuestion) Reading {
 	rd := Reading{BodyDemand: b.policies.Demand(r, q), rules: b, check: q}
 	if b.own.readsBody() {
 		formats := r.Rules.FormatsOf(&expr.Parts{Dimensions: b.own.Dimensions})
@@ -55,19 +74,6 @@ func (b *Rules) Plan(r *request.Request, blocks *blocklist.List, q *policy.Check
 			formats |= rd.Formats
 		}
 		rd.BodyDemand = policy.BodyDemand{Any: true, Enforced: true, Formats: formats}
-	}
-	if rd.Enforced || !b.policies.Enforced {
-		return rd
-	}
-
-	// A block applies to the whole route, even where the conditions of its limits don't hold. There it must not break other
-	// clients' requests, so it checks only the bodies that can be read.
-	if blocked := blocks.Dimensions(r.Rules) & r.Rules.BodyParts().Dimensions; blocked != 0 {
-		rd.Any = true
-		rd.Formats = r.Rules.FormatsOf(&expr.Parts{Dimensions: blocked})
-		if rd.Formats == request.OnlyJSON|request.OnlyForm {
-			rd.Formats = 0
-		}
 	}
 	return rd
 }

@@ -80,7 +80,8 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		if last == nil {
 			continue
 		}
-		v, id := s.forCaller(s.applying(last, b.Values), b.Caller), s.bucketOf(last, b.Key)
+		v := s.forCaller(s.inModeOfKey(s.applying(last, b.Values), b.Values), b.Caller)
+		id := s.bucketOf(last, b.Key)
 		if i, ok := index[id]; ok { // several callers of a check may share a bucket
 			if seen := b.Seen.Wall(); seen.After(all[i].Seen) {
 				all[i].Seen = seen
@@ -183,6 +184,7 @@ func (a *Activity) setLeft(d limiter.Decision) {
 
 func (a *Activity) setVariant(v *variant) {
 	a.Variant = v.share
+	a.Mode = v.mode()
 	a.Limit, a.Burst = v.Limit, v.Burst
 	a.PerSecond = 0
 	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" && v.Limit > 0 {
@@ -192,7 +194,7 @@ func (a *Activity) setVariant(v *variant) {
 
 func (v *variant) activity(id quota.Bucket, key string) Activity {
 	p := v.policy
-	a := Activity{Bucket: id, Key: key, Policy: p.Name, Level: p.Depth, Mode: p.Mode, Action: p.Action, Algorithm: p.Algorithm, Scope: p.Scope,
+	a := Activity{Bucket: id, Key: key, Policy: p.Name, Level: p.Depth, Action: p.Action, Algorithm: p.Algorithm, Scope: p.Scope,
 		Window: p.window, Remaining: notAsked}
 	a.setVariant(v)
 	return a
@@ -203,7 +205,7 @@ func (s *Set) Idle(policy string, id quota.Bucket, key string) (Activity, bool) 
 	if p := s.byName[policy]; p != nil && !p.off {
 		for _, v := range p.variants {
 			if s.bucketOf(v, id.Hash) == id {
-				return v.activity(id, key), true
+				return s.inModeOfKey(v, p.valuesOf(key, id.Hash)).activity(id, key), true
 			}
 		}
 	}
@@ -213,6 +215,7 @@ func (s *Set) Idle(policy string, id quota.Bucket, key string) (Activity, bool) 
 // Tally is a policy's decisions at this gateway.
 type Tally struct {
 	Policy, Mode     string
+	Key              string // the policy's name, followed by the mode if overrides set it
 	Shared, Refuses  bool
 	Allowed, Refused uint64
 	NeedsStore       bool   // whether it refuses all requests while Redis is down
@@ -222,21 +225,36 @@ type Tally struct {
 	Omitted []string // the dimensions that were missing from a request which this quota has lately refused
 }
 
-// Tallies returns the counters of each policy, without taking a lock.
+// Tallies returns the counters of each policy in each of its modes, without taking a lock.
 func (s *Set) Tallies() []Tally {
-	all := make([]Tally, len(s.policies))
+	all := make([]Tally, 0, len(s.policies))
 	now := mono.Now()
-	for i, p := range s.policies {
-		allowed, refused := p.cell.Counts()
-		all[i] = Tally{Policy: p.Name, Mode: p.Mode, Shared: p.Scope != "local", Refuses: !p.soft, Allowed: allowed, Refused: refused}
-		all[i].NeedsStore = p.Scope == "strict" && p.OnOutage == "closed"
-		all[i].Queues = p.Action == "queue"
-		all[i].Departures = p.departures.Load()
-		if now.Sub(mono.Time(p.addressRefusedAt.Load())) < addressNoticeFor {
-			all[i].Omitted = p.omittedNames(p.addressRefusedFor.Load())
+	for _, p := range s.policies {
+		all = append(all, p.tally(p.shadowByDefault(), now))
+		if p.modes != nil {
+			all = append(all, p.tally(!p.shadowByDefault(), now))
 		}
 	}
 	return all
+}
+
+func (p *policy) tally(shadow bool, now mono.Time) Tally {
+	t := Tally{Policy: p.Name, Mode: modeName(shadow), Shared: p.Scope != "local", Refuses: !shadow && !p.tag}
+	t.Key = p.Name
+	if shadow != p.shadowByDefault() {
+		t.Key += " " + t.Mode
+	}
+	t.Allowed, t.Refused = p.cellIn(shadow).Counts()
+	if shadow && p.modes != nil { // The rest belongs to the tally of the enforced requests.
+		return t
+	}
+	t.NeedsStore = p.Scope == "strict" && p.OnOutage == "closed"
+	t.Queues = p.Action == "queue"
+	t.Departures = p.departures.Load()
+	if now.Sub(mono.Time(p.addressRefusedAt.Load())) < addressNoticeFor {
+		t.Omitted = p.omittedNames(p.addressRefusedFor.Load())
+	}
+	return t
 }
 
 // addressNoticeFor is how long Tally.Omitted outlasts a refusal.

@@ -77,14 +77,15 @@ type resolver struct {
 // applying returns the variant that applies now to a key that was last seen under another, or the same. It has the caller's numbers.
 func (rs *resolver) applying(last *variant, name string, k limiter.Key, caller quota.Caller) *variant {
 	p := last.policy
-	if len(p.table) == 1 && !slices.Contains(p.dims, rs.set.customerDim) {
+	if len(p.table) == 1 && p.modes == nil && !slices.Contains(p.dims, rs.set.customerDim) {
 		return rs.set.forCaller(last, caller)
 	}
 	values := p.valuesOf(name, k)
 	if values == nil {
 		values = rs.literalsOf(p)[k]
 	}
-	return rs.set.forCaller(rs.set.applying(last, values), rs.set.callerOf(p, values, caller))
+	v := rs.set.inModeOfKey(rs.set.applying(last, values), values)
+	return rs.set.forCaller(v, rs.set.callerOf(p, values, caller))
 }
 
 // literalsOf returns the values that p's overrides look for, by their hash. So a key is recognized even if its name is hashed.
@@ -93,7 +94,11 @@ func (rs *resolver) literalsOf(p *policy) map[limiter.Key][]string {
 		return known
 	}
 	all := map[limiter.Key][]string{}
-	for _, by := range p.overrides.by {
+	indexed := p.overrides.by
+	if p.modes != nil {
+		indexed = slices.Concat(indexed, p.modes.index.by)
+	}
+	for _, by := range indexed {
 		for literal := range by.values {
 			all[p.hash([]string{literal})] = []string{literal}
 		}
@@ -112,13 +117,18 @@ func (s *Set) applying(last *variant, values []string) *variant {
 	if len(p.table) == 1 || len(values) != len(p.dims) {
 		return last
 	}
+	return p.table[s.pickByKey(p, s.requestOfKey(p, values), p.dims, slices.Index(p.table, last))]
+}
+
+// requestOfKey returns a request that has only those values of p's dimensions.
+func (s *Set) requestOfKey(p *policy, values []string) *request.Request {
 	r := request.Blank(s.rules, "GET", 0)
 	for i, d := range p.dims {
 		if !strings.HasPrefix(values[i], addressMark) {
 			r.SetDimension(d, values[i])
 		}
 	}
-	return p.table[s.pickByKey(p, r, p.dims, slices.Index(p.table, last))]
+	return r
 }
 
 // pickByKey is pick for a request of which only dims are known. last is the entry of the table that applied before.

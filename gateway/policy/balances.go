@@ -220,6 +220,20 @@ func (q CustomerQuota) variantOf(c *customer.Customer, now mono.Time) *variant {
 	return p.table[s.pickByKey(p, r, s.callerDims(), 0)]
 }
 
+// MayEnforce reports whether the quota is enforced for some requests.
+func (q CustomerQuota) MayEnforce() bool { return !q.policy.off && !q.policy.shadow }
+
+// IsEnforcedFor reports whether the quota is enforced for a customer. It ignores the overrides that depend on the request.
+func (q CustomerQuota) IsEnforcedFor(c *customer.Customer, now mono.Time) bool {
+	p := q.policy
+	if p.modes == nil {
+		return q.MayEnforce()
+	}
+	r := request.Blank(q.set.rules, "GET", now)
+	r.Caller = request.Caller{Name: c.Name, Customer: c, Plan: q.planOf(c)}
+	return !p.inShadowByKey(r, q.set.callerDims())
+}
+
 // PlanLimit returns the limit that a policy of s has under a plan. It may be Unlimited, and is 0 if there is no such policy.
 func PlanLimit(s *Set, policy, plan string) int64 {
 	p := s.byName[policy]

@@ -22,6 +22,11 @@ type BodyNeeds struct {
 	evaluated []*policy // the enforced policies that have an expression which the body can make fail
 
 	formats request.Formats // all restrictions of the enforced policies
+
+	shadowReads     bool      // whether the body may matter to a policy in shadow mode
+	shadowSettles   bool      // whether a policy in shadow mode can't settle a batch
+	shadowEvaluated []*policy // like evaluated, for the policies in shadow mode
+	trial           *trial
 }
 
 // BodyDemand is what the policies that may apply to one request need of its body.
@@ -31,7 +36,7 @@ type BodyDemand struct {
 	Formats  request.Formats // If Enforced, each enforced policy can read a body of this format. Otherwise some policy can.
 }
 
-// BodyReaders is the policies of a set that read the body, or whose ancestors do.
+// BodyReaders is the policies of a set that read the body or would refuse a batch if they were enforced, or whose ancestors do.
 type BodyReaders struct {
 	set      *Set
 	policies []*policy
@@ -43,7 +48,7 @@ func FindBodyReaders(s *Set) BodyReaders {
 	for _, p := range s.policies {
 		needs := BodyNeeds{set: s}
 		needs.add(p)
-		if needs.Any {
+		if needs.Any || needs.shadowSettles {
 			readers.policies = append(readers.policies, p)
 		}
 	}
@@ -79,6 +84,11 @@ func (b BodyReaders) needs(applies func(*policy) bool) BodyNeeds {
 func (n *BodyNeeds) add(child *policy) {
 	rules := n.set.rules
 	enforced := child.enforces()
+	mayBeInShadow := false
+	for p := child; p != nil; p = p.parent {
+		mayBeInShadow = mayBeInShadow || p.mayBeInShadow()
+		n.shadowSettles = n.shadowSettles || (p.mayBeInShadow() && p.refusesBatches())
+	}
 	for p := child; p != nil; p = p.parent {
 		dims := rules.FromBody(p.used...)
 		readsJSON := slices.ContainsFunc(p.reads, func(r expr.Reads) bool { return r.Body })
@@ -87,18 +97,26 @@ func (n *BodyNeeds) add(child *policy) {
 		}
 		n.Any = true
 		n.AtSettle = n.AtSettle || p.settle != nil && p.settle.Reads().Body || p.resetWhen != nil && p.resetWhen.Reads().Body
+		n.shadowReads = n.shadowReads || mayBeInShadow
+		isEvaluated := readsJSON || costsByBody(p, rules)
 		if !enforced {
 			n.Shadowed |= dims
+			if isEvaluated && !slices.Contains(n.shadowEvaluated, p) {
+				n.shadowEvaluated = append(n.shadowEvaluated, p)
+			}
 			continue
 		}
 		n.Enforced = true
 		n.Dimensions |= dims
 		n.formats |= rules.FormatsOf(&p.parts)
-		if (readsJSON || costsByBody(p, rules)) && !slices.Contains(n.evaluated, p) {
+		if isEvaluated && !slices.Contains(n.evaluated, p) {
 			n.evaluated = append(n.evaluated, p)
 		}
 	}
 }
+
+// refusesBatches reports whether p reads each call's cost from the response.
+func (p *policy) refusesBatches() bool { return p.settle != nil && !p.settlesBatches }
 
 func costsByBody(p *policy, rules *request.Rules) bool {
 	return p.cost != nil && (p.cost.Reads().Body || rules.FromBody(p.cost.Uses()...) != 0)
@@ -110,7 +128,7 @@ func (n *BodyNeeds) Demand(r *request.Request, q *CheckQuestion) BodyDemand {
 		return BodyDemand{}
 	}
 	body := r.Rules.BodyParts()
-	in := inquiry{r: r, sought: body, unknown: body, enough: n.formats, withShadow: true}
+	in := inquiry{r: r, sought: body, unknown: body, enough: n.formats, withShadow: true, trial: n.trial}
 	in.shadowFormats = request.OnlyJSON | request.OnlyForm
 	in.run(n.set, n.route, q)
 	if in.isEnforced {
@@ -128,7 +146,7 @@ func (n *BodyNeeds) Needed(r *request.Request, unreadable uint64, q *CheckQuesti
 		return 0
 	}
 	parts := expr.Parts{Dimensions: unreadable}
-	in := inquiry{r: r, sought: parts, unknown: parts}
+	in := inquiry{r: r, sought: parts, unknown: parts, trial: n.trial}
 	in.run(n.set, n.route, q)
 	return in.dimensions & unreadable
 }
@@ -146,8 +164,15 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 	} else {
 		uses = n.set.ForRoute(r.Route).plan(make([]use, 0, 8), r)
 	}
-	if inBatch && slices.ContainsFunc(uses, func(u use) bool { return u.p.settle != nil && !u.p.shadow }) {
-		return errSettledBatch
+	isEnforced := func(u *use) bool { return !u.v.shadow || n.trial.enforces(u.p) }
+	var err error
+	for i := range uses { // A trial must meet each policy, so a refusal doesn't end the loop.
+		if inBatch && uses[i].p.refusesBatches() && isEnforced(&uses[i]) {
+			err = errSettledBatch
+		}
+	}
+	if err != nil {
+		return err
 	}
 
 	body := r.JSON()
@@ -157,7 +182,7 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 		n.reevaluate(r, uses, q)
 	}
 	for _, p := range n.evaluated {
-		if p.shadow || p.indexIn(uses) < 0 || q != nil && !q.ByCost {
+		if i := p.indexIn(uses); i < 0 || !isEnforced(&uses[i]) || (q != nil && !q.ByCost) {
 			continue
 		}
 		if p.settle != nil {
@@ -176,12 +201,13 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 // reevaluate repeats the conditions that enforced policies need the JSON for, so that only their faults are noted in the body.
 func (n *BodyNeeds) reevaluate(r *request.Request, uses []use, q *CheckQuestion) {
 	json := expr.Parts{Reads: expr.Reads{Body: true}}
-	in := inquiry{r: r, sought: json, unknown: json, collects: true}
+	in := inquiry{r: r, sought: json, unknown: json, collects: true, trial: n.trial}
 	in.run(n.set, n.route, q)
 	for _, p := range in.readers {
 		p.apply(nil, r, p.when)
 		if p.indexIn(uses) >= 0 { // It may apply only through a child, or to another spelling of the path.
 			p.pick(r)
+			p.inShadowFor(r)
 		}
 	}
 }

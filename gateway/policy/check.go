@@ -178,7 +178,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		if i == shown {
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
 		}
-		a.Decisions = append(a.Decisions, CheckDecision{Policy: u.p.Name, Level: u.p.Depth, Mode: u.p.Mode, Action: u.p.Action,
+		a.Decisions = append(a.Decisions, CheckDecision{Policy: u.p.Name, Level: u.p.Depth, Mode: u.v.mode(), Action: u.p.Action,
 			Limit: u.v.Limit, Allowed: ds[i].OK, Left: u.v.shown(ds[i].Left), Cost: costs[i]})
 	}
 	a.Decision.Retry = retry

@@ -48,7 +48,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if fleetWide {
 				p.hasher = request.ClusterHasher(c.Cluster.Name)
 			}
-			p.penalty = compilePenalty(p.Policy, &g.Penalties)
+			p.penalty = compilePenalty(p, &g.Penalties)
 			p.keepsSentKeys = p.Algorithm == "quota" && c.OnlyKeysReach(p.Policy)
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)
@@ -137,7 +137,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	return s, nil
 }
 
-// guardClaims keeps a token with a list of values from skipping p, or an ancestor that p charges. Overrides and costs can't skip one.
+// guardClaims keeps a token with a list of values from skipping p, or an ancestor that p charges. An override's limit can't skip one.
 func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 	if p.ByDescriptor() {
 		return
@@ -147,6 +147,10 @@ func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 			dims := slices.Concat(p.needed(), charged.needed())
 			limit := request.Limit{Routes: p.Routes, Except: usageRoutes, Dims: dims, When: p.when}
 			limit.Omittable = p.omittable | charged.omittable
+			if charged.modes != nil {
+				limit.Modes = charged.modes.conditions()
+				limit.IsInShadow = charged.inShadowFor
+			}
 			rules.GuardClaims(limit)
 		}
 	}
@@ -213,8 +217,9 @@ func (s *Set) isConfiguredFor(p *policy, route string) bool {
 	return p.covers(route) && (len(p.Routes) > 0 || !s.showsUsage[route])
 }
 
+// compilePolicy compiles c and keeps it, without the overrides that set only a mode.
 func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error) {
-	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow", seats: c.Algorithm == "concurrency",
+	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow" && !c.HasBothModes(), seats: c.Algorithm == "concurrency",
 		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher, item: policyItem(c.Name)}
 	p.tag = c.Action == "tag" && !p.shadow
 	p.soft = p.tag || p.shadow
@@ -265,6 +270,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		used = append(used, p.settle.Uses()...)
 	}
 	p.readsTokens = p.cost.ReadsTokens() || p.settle.ReadsTokens()
+	p.settlesBatches = p.settle != nil && p.settle.MeasuresWhole() && rules.FromBody(p.settle.Uses()...) == 0
 	p.readsPrice = p.cost.ReadsPrice() || p.settle.ReadsPrice()
 	if c.ResetWhen != "" {
 		if p.resetWhen, err = rules.Env.CompileResponseCondition(c.ResetWhen); err != nil {
@@ -273,6 +279,10 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.reads = append(p.reads, p.resetWhen.Reads())
 		used = append(used, p.resetWhen.Uses()...)
 	}
+	if p.modes, err = compileModes(c, rules); err != nil {
+		return nil, err
+	}
+	c.Overrides = c.LimitOverrides()
 	seen := map[string]int{}
 	for i, o := range c.Overrides {
 		when, err := rules.Env.Compile(o.When, expr.Bool)
@@ -287,7 +297,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 
 	// The conditions come last, because a request that decides them otherwise doesn't need what they read.
 	p.charging = expr.PartsOf(used, p.reads...)
-	for _, when := range append([]*expr.Program{p.when}, p.conditions...) {
+	for _, when := range slices.Concat([]*expr.Program{p.when}, p.conditions, p.modes.conditions()) {
 		if when != nil {
 			p.reads = append(p.reads, when.Reads())
 			used = append(used, when.Uses()...)
@@ -367,7 +377,7 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 	v.replaces = replaces
 	v.listed = v
 	v.declared = n
-	v.soft = p.soft
+	v.setMode(p.shadowByDefault())
 	if n.Limit < 0 {
 		v.setNumbers(n)
 	}

@@ -67,6 +67,7 @@ func (s *Set) compileCount(v *variant, old *Set) (err error) {
 
 // installCounts puts the counters of s to use, with what their keys have spent under other identities.
 func (g *Registry) installCounts(s *Set) {
+	g.installModes(s)
 	now := mono.Now()
 	clusterNames := g.Quotas.UseClusterName(s.conf.Cluster.Name)
 	byReserve := map[int64]int64{} // number of counters that stop growing at the same point

@@ -43,6 +43,9 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 		if p.soft || p.when != nil && readsOnly(p.when, s.callerDims()) && !holds(p.when, r, true) {
 			continue
 		}
+		if p.inShadowByKey(r, s.callerDims()) {
+			continue
+		}
 		listed := p.table[s.pickByKey(p, r, s.callerDims(), 0)]
 		_, from := e.numbers(listed, r.Start)
 		if from == fromPolicy && !slices.Contains(p.dims, s.customerDim) {

@@ -123,9 +123,10 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 		return
 	}
 	type bucket struct {
-		v     *variant
-		key   limiter.Key
-		value string // A policy that counts distinct values has a use for each.
+		v      *variant
+		key    limiter.Key
+		value  string // A policy that counts distinct values has a use for each.
+		shadow bool
 	}
 	places := map[bucket]int{}
 	for _, call := range r.Batch() {
@@ -133,7 +134,7 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 		b.calls = append(b.calls, batchCall{request: call, uses: uses})
 		r.Priority = min(r.Priority, call.Priority)
 		for _, u := range uses {
-			at := bucket{u.v.listed, u.key, u.p.distinct.valueOf(call)}
+			at := bucket{v: u.v.listed, key: u.key, value: u.p.distinct.valueOf(call), shadow: u.v.shadow}
 			if i, ok := places[at]; ok {
 				b.uses[i].n += min(u.n, math.MaxInt64-b.uses[i].n)
 				continue
@@ -155,12 +156,12 @@ func (b *Bill) add(u *use) {
 	b.penalties.apply = b.penalties.apply || u.p.penalty != nil
 	b.policies += u.p.item
 	b.probes = b.probes || u.probes
-	if u.p.books || u.p.retriesFor > 0 {
+	if (u.p.books || u.p.retriesFor > 0) && !u.v.shadow {
 		b.queues = true
 		b.paced = b.paced || u.isPaced()
 	}
 	b.uneven = b.uneven || u.n != b.uses[0].n
-	b.priced = b.priced || b.set.prices(u.p)
+	b.priced = b.priced || b.set.prices(u)
 	b.planStep(u)
 }
 
@@ -263,7 +264,7 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 		if v := b.uses[i].v; v.spec.Algorithm == limiter.Quota && v.Limit > 0 {
 			b.set.noteSpender(cmp.Or(b.uses[i].call, r), &b.uses[i], &ds[i])
 		}
-		b.tagged = b.tagged || (refused < 0 && b.uses[i].p.tag && !ds[i].OK)
+		b.tagged = b.tagged || (refused < 0 && b.uses[i].tags() && !ds[i].OK)
 	}
 	if !b.isUncounted {
 		b.countDecisions(ds, refused)
@@ -274,8 +275,8 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 func (b *Bill) countDecisions(ds []limiter.Decision, refused int) {
 	for i := range b.uses {
 		p := b.uses[i].p
-		switch counts := refused < 0 || p.shadow; {
-		case i == refused || counts && p.soft && !ds[i].OK:
+		switch counts := refused < 0 || b.uses[i].inShadow(); {
+		case i == refused || counts && b.uses[i].onlyReports() && !ds[i].OK:
 			p.cell.Refused()
 			b.uses[i].noteRefusedAddress()
 		case counts:

@@ -33,7 +33,7 @@ func (s *Set) compileMarks(p *policy, old *Set) error {
 	c.Dimensions = append([]string{p.Distinct}, p.Dimensions...)
 	c.Limit = config.Amount{Units: 1}
 	c.Overrides = nil
-	marks := &policy{Policy: &c, soft: p.soft, window: p.window}
+	marks := &policy{Policy: &c, tag: p.tag, modes: p.modes, window: p.window}
 	if err := marks.compileTable(); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (d *distinctRule) markOf(u *use) use {
 	pair := binary.BigEndian.AppendUint64(room[:0], u.key.Hi)
 	pair = binary.BigEndian.AppendUint64(pair, u.key.Lo)
 	pair = append(pair, d.valueOf(u.call)...)
-	return use{p: d.marks.policy, v: d.marks, key: u.p.hasher.Sum(pair), n: 1}
+	return use{p: d.marks.policy, v: d.marks.inMode(u.v.shadow), key: u.p.hasher.Sum(pair), n: 1}
 }
 
 // isMarked reports whether the decision for a mark shows that it has been set. When memory is full, new marks share a count, and

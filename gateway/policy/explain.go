@@ -21,7 +21,7 @@ type Explained struct {
 	Why          string `json:"why,omitempty" doc:"Why the policy does not apply."`
 	Override     string `json:"override,omitempty" doc:"The condition of the matching override, if any."`
 	Algorithm    string `json:"algorithm" doc:"The policy's algorithm, such as token_bucket or quota."`
-	Mode         string `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Mode         string `json:"mode" doc:"The policy's mode for this request: enforce or shadow."`
 	Action       string `json:"action" doc:"What the policy does with requests over the limit: reject, queue or tag."`
 	Limit        int64  `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
 	LimitFrom    string `json:"limit_from,omitempty" doc:"Where the limit comes from: plan or customer. Omitted if it comes from the policy."`
@@ -63,8 +63,11 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			}
 		}
 		entry := p.pick(call)
-		v := s.variantFor(p.table[entry], entitled, r.Start)
-		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
+		v := s.variantFor(p.table[entry], entitled, r.Start).inMode(p.inShadowFor(call))
+		if i >= 0 {
+			v = v.inMode(uses[i].v.shadow) // The policy may apply to another spelling of the path.
+		}
+		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: v.mode(), Action: p.Action,
 			Limit: v.Limit, Window: p.window, Burst: v.Burst, Distinct: p.Distinct}
 		_, x.LimitFrom = entitled.numbers(v.listed, r.Start)
 		if !x.Applies {

@@ -178,7 +178,7 @@ func (b *Bill) AddTags(h *http1.Head) {
 	}
 	buf, sep := h.Open("Weir-Limited"), ""
 	for i, d := range b.decisions() {
-		if u := &b.uses[i]; u.p.tag && b.firstOver(i, d) {
+		if u := &b.uses[i]; u.tags() && b.firstOver(i, d) {
 			buf, sep = append(append(buf, sep...), u.v.text.Quoted...), ", "
 		}
 	}

@@ -192,7 +192,7 @@ func (h *Hit) plan(s *Set) {
 	for i := range b.uses {
 		u := &b.uses[i]
 		if u.p == p && h.HasLimit {
-			u.v = s.withLimit(u.v.listed, h.Limit)
+			u.v = s.withLimit(u.v, h.Limit)
 		}
 		if h.Spends() {
 			u.n = h.cost(u.p)
@@ -220,7 +220,7 @@ func (s *Set) withLimit(v *variant, limit int64) *variant {
 	if limit == 0 {
 		limit = config.ZeroLimit
 	}
-	v = s.copies.get(v, config.Numbers{Limit: limit, Burst: limit})
+	v = s.copies.get(v.listed, config.Numbers{Limit: limit, Burst: limit}).inMode(v.shadow)
 	if v.soft {
 		v = new(*v)
 		v.soft = false

@@ -43,6 +43,7 @@ type inquiry struct {
 	enough     request.Formats // The search ends once the enforced readers have these restrictions.
 	collects   bool            // The search fills readers, and never ends early.
 	withShadow bool            // The search includes the policies in shadow mode.
+	trial      *trial          // The search treats these policies as enforced, and never ends early.
 
 	isNamed     bool   // A check has named the policies.
 	respelledBy string // While it is set, r has its path as this policy spells it.
@@ -57,7 +58,7 @@ type inquiry struct {
 }
 
 func (in *inquiry) isDone() bool {
-	return in.isEnforced && !in.collects && in.formats&in.enough == in.enough
+	return in.isEnforced && !in.collects && in.trial == nil && in.formats&in.enough == in.enough
 }
 
 // run searches the policies of a route, or those that a check names. route is nil only for such a check.
@@ -175,21 +176,24 @@ func (in *inquiry) follow(s *selection, child *policy, holds bool) {
 	}
 
 	// Even a policy in shadow mode can decide whether an enforced ancestor is charged.
-	decidesCharge := !child.shadow || in.chargesAncestor(s, child)
+	inShadow := !in.isEnforcedAt(child)
+	decidesCharge := !inShadow || in.chargesAncestor(s, child)
 	if !isDecided {
 		in.note(child, child.when.Parts(), decidesCharge)
 	}
-	if child.shadow && decidesCharge {
+	if inShadow && decidesCharge {
 		key := expr.PartsOf(child.dims)
 		in.note(child, &key, true)
 	}
 	choosesShare := false
 	for p := child; p != nil; p = p.parent {
 		isCharged := !p.off && !in.lacksDimension(p)
+		mayRefuse := isCharged && in.isEnforcedAt(p)
 		if isCharged {
-			in.note(p, &p.charging, !p.shadow)
+			in.note(p, &p.charging, mayRefuse)
+			in.followModes(p, mayRefuse)
 		}
-		isEnforced := isCharged && !p.shadow || choosesShare
+		isEnforced := mayRefuse || choosesShare
 		in.followOverrides(p, isEnforced)
 		choosesShare = isEnforced && p.columns > 1
 	}
@@ -199,7 +203,7 @@ func (in *inquiry) follow(s *selection, child *policy, holds bool) {
 func (in *inquiry) concerns(child *policy) bool {
 	for p := child; p != nil; p = p.parent {
 		if p.parts.Overlaps(&in.sought) {
-			return child.enforces() || in.withShadow && !in.isEnforced
+			return child.enforces() || in.trial != nil || (in.withShadow && !in.isEnforced)
 		}
 	}
 	return false
@@ -251,7 +255,7 @@ func (in *inquiry) lacksDimension(p *policy) bool {
 // chargesAncestor reports whether the nearest enforced ancestor might be charged only because child applies.
 func (in *inquiry) chargesAncestor(s *selection, child *policy) bool {
 	p := child.parent
-	for p != nil && (p.off || p.shadow) {
+	for p != nil && (p.off || !in.isEnforcedAt(p)) {
 		p = p.parent
 	}
 	if p == nil {

@@ -52,7 +52,7 @@ func (s *Set) appendLeft(all []Left, p *policy, r *request.Request, label string
 	s.entitle(uses, r)
 	s.keepSentKeys(uses, r)
 	for _, u := range uses {
-		if u.v.exempt {
+		if u.v.soft {
 			continue
 		}
 		d := s.peek(u, 0, mono.Now())

@@ -258,7 +258,7 @@ func (b *Bill) recordCalls(used usage.Counts, final bool) {
 // billOf returns a bill that counts one call of a batch. It can't charge.
 func (b *Bill) billOf(call batchCall) *Bill {
 	own := &Bill{uses: call.uses, charged: charged{set: b.set, closing: b.closing, decision: decision{refusedBy: b.refusedBy}}}
-	own.priced = slices.ContainsFunc(call.uses, func(u use) bool { return b.set.prices(u.p) })
+	own.priced = slices.ContainsFunc(call.uses, func(u use) bool { return b.set.prices(&u) })
 	return own
 }
 
@@ -364,7 +364,7 @@ func (b *Bill) units(final bool) (most int64) {
 		return 0
 	}
 	for i := range b.uses {
-		if u := &b.uses[i]; b.set.prices(u.p) {
+		if u := &b.uses[i]; b.set.prices(u) {
 			most = max(most, b.owed(u, final))
 		}
 	}
@@ -378,12 +378,13 @@ func (b *Bill) units(final bool) (most int64) {
 	return most
 }
 
-// prices reports whether p's units may be those of the totals.
-func (s *Set) prices(p *policy) bool {
+// prices reports whether u's units may be those of the totals.
+func (s *Set) prices(u *use) bool {
+	p := u.p
 	if s.billedPolicy != "" {
 		return p.Name == s.billedPolicy
 	}
-	return !p.shadow && !p.seats && p.distinct == nil && !p.readsPrice
+	return !u.v.shadow && !p.seats && p.distinct == nil && !p.readsPrice
 }
 
 // Charges yields what each policy charged. It is valid as long as Units.

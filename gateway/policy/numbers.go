@@ -194,13 +194,13 @@ func (s *Set) entitle(uses []use, r *request.Request) {
 	}
 }
 
-// variantFor returns a variant of a policy's table with a caller's numbers.
+// variantFor returns a variant of a policy's table with a caller's numbers. It keeps v's mode.
 func (s *Set) variantFor(v *variant, e entitlement, now mono.Time) *variant {
 	n, _ := e.numbers(v, now)
 	if n == v.declared {
 		return v
 	}
-	return s.copies.get(v, n)
+	return s.copies.get(v.listed, n).inMode(v.shadow)
 }
 
 // forCaller is variantFor for a caller that is known by name. The directory says which plan a customer has by now.
@@ -212,7 +212,7 @@ func (s *Set) forCaller(v *variant, c quota.Caller) *variant {
 	if known != nil {
 		c.Plan = known.Plan
 	}
-	return s.variantFor(v.listed, s.entitlementOf(c.Plan, known), mono.Now())
+	return s.variantFor(v.listed.inMode(v.shadow), s.entitlementOf(c.Plan, known), mono.Now())
 }
 
 // callerOf returns the caller that was seen last, or else the customer that a key's values name. values may be nil.
@@ -227,7 +227,7 @@ func (s *Set) callerOf(p *policy, values []string, last quota.Caller) quota.Call
 func (v *variant) setNumbers(n config.Numbers) {
 	v.declared = n
 	v.exempt = n.Limit == config.Unlimited
-	v.soft = v.policy.soft || v.exempt
+	v.setMode(v.shadow)
 	v.uncounted = n.Limit == config.ZeroLimit || v.exempt && !v.policy.Counts()
 	switch {
 	case n.Limit == config.ZeroLimit:
@@ -257,6 +257,7 @@ func (v *variant) withNumbers(n config.Numbers) *variant {
 			c.declared = n
 		}
 	}
+	c.pair()
 	return &c
 }
 

@@ -29,19 +29,35 @@ func penaltyBytes(c *config.Config) int64 { return min(int64(c.Budgets().Limiter
 type penaltyRule struct {
 	penalty.Rule
 	table *penalty.Table
+	other *penaltyRule // the rule for the policy's second mode, or nil
 }
 
-func compilePenalty(c *config.Policy, table *penalty.Table) *penaltyRule {
+func compilePenalty(p *policy, table *penalty.Table) *penaltyRule {
+	c := p.Policy
 	if c.Penalty == nil {
 		return nil
 	}
-	return &penaltyRule{table: table, Rule: penalty.Rule{
+	pr := &penaltyRule{table: table, Rule: penalty.Rule{
 		Names:  c.Names(),
 		Shadow: c.Mode == "shadow",
 		Scope:  c.Scope,
 		For:    c.Penalty.For,
 		Max:    c.Penalty.Longest(),
 	}}
+	if p.modes != nil {
+		pr.other = new(*pr)
+		pr.other.Shadow = !pr.Shadow
+	}
+	return pr
+}
+
+// penaltyRule returns the rule for u's mode. A penalty counts only in the mode in which it began.
+func (u *use) penaltyRule() *penaltyRule {
+	pr := u.p.penalty
+	if pr != nil && pr.other != nil && pr.Shadow != u.v.shadow {
+		return pr.other
+	}
+	return pr
 }
 
 func penaltyTime(now mono.Time) penalty.Time { return penalty.TimeOf(now.Wall()) }
@@ -60,20 +76,22 @@ func (pr *penaltyRule) refusal(k limiter.Key, now mono.Time) (limiter.Decision, 
 	return limiter.Decision{Retry: wait, Reset: wait}, true
 }
 
+// holds reports whether a key has a penalty in any of the policy's modes.
 func (pr *penaltyRule) holds(k limiter.Key, now mono.Time) bool {
 	_, isActive := pr.refusal(k, now)
-	return isActive
+	return isActive || (pr != nil && pr.other.holds(k, now))
 }
 
+// lift ends a key's penalties in all of the policy's modes.
 func (pr *penaltyRule) lift(k limiter.Key, now mono.Time) {
-	if pr != nil {
+	for ; pr != nil; pr = pr.other {
 		pr.table.Lift(&pr.Rule, penalty.Key(k), penaltyTime(now))
 	}
 }
 
 // sharePenalty keeps a penalty in force that r's key got while u's policy was local.
 func (u *use) sharePenalty(r *request.Request) {
-	pr, now := u.p.penalty, penaltyTime(r.Start)
+	pr, now := u.penaltyRule(), penaltyTime(r.Start)
 	if pr.Scope == "local" || !pr.table.MayHaveLocal(now) {
 		return
 	}
@@ -83,7 +101,7 @@ func (u *use) sharePenalty(r *request.Request) {
 
 // governs reports whether a record is one of this rule's.
 func (pr *penaltyRule) governs(r *penalty.Record) bool {
-	return pr != nil && r.Shadow == pr.Shadow && slices.Contains(pr.Names, r.Policy)
+	return pr != nil && (r.Shadow == pr.Shadow || pr.other != nil) && slices.Contains(pr.Names, r.Policy)
 }
 
 // penalized returns the decision for a use whose key is under a penalty. An exempt caller never is.
@@ -91,7 +109,12 @@ func (u *use) penalized(now mono.Time) (limiter.Decision, bool) {
 	if u.v.exempt {
 		return limiter.Decision{}, false
 	}
-	return u.p.penalty.refusal(u.key, now)
+	return u.penaltyRule().refusal(u.key, now)
+}
+
+func (u *use) isPenalized(now mono.Time) bool {
+	_, isActive := u.penalized(now)
+	return isActive
 }
 
 // isOffense reports whether a decision shows that the key itself has exceeded its limit.
@@ -138,13 +161,14 @@ func (b *Bill) imposePenalties(r *request.Request, ds []limiter.Decision, refuse
 	now := mono.Now()
 	for i := range b.uses {
 		u := &b.uses[i]
-		isJudged := i == refused || u.v.soft && (refused < 0 || u.p.shadow)
+		isJudged := i == refused || u.v.soft && (refused < 0 || u.v.shadow)
 		if u.p.penalty == nil || !isJudged {
 			continue
 		}
-		if mayOffend && u.isOffense(&ds[i], now) && !u.p.penalty.holds(u.key, now) {
+		pr := u.penaltyRule()
+		if mayOffend && u.isOffense(&ds[i], now) && !u.isPenalized(now) {
 			offense := penalty.Offense{Key: penalty.Key(u.key), Name: offenderName(cmp.Or(u.call, r), u.p), Retry: max(0, ds[i].Retry)}
-			u.p.penalty.table.Impose(&u.p.penalty.Rule, offense, penaltyTime(now))
+			pr.table.Impose(&pr.Rule, offense, penaltyTime(now))
 		}
 		if d, isActive := u.penalized(now); isActive {
 			ds[i] = d
@@ -163,7 +187,7 @@ func offenderName(r *request.Request, p *policy) string {
 type Penalty struct {
 	Key     string    `json:"key" doc:"The key, with secret values hashed."`
 	Policy  string    `json:"policy" doc:"The policy's name."`
-	Mode    string    `json:"mode" doc:"The policy's mode. In shadow mode, the key is not refused."`
+	Mode    string    `json:"mode" doc:"The policy's mode for the key when the penalty began. In shadow mode, the key is not refused."`
 	Gateway string    `json:"gateway,omitempty" doc:"The only gateway that refuses the key, if the policy's scope is local."`
 	Strikes int       `json:"strikes" doc:"The number of penalties that the key has had in a row, including this one."`
 	Since   time.Time `json:"since" doc:"When the penalty began."`
@@ -181,7 +205,7 @@ func (g *Registry) PenaltyOf(r *penalty.Record) (Penalty, bool) {
 	view := Penalty{
 		Key:     s.shownName(p, r),
 		Policy:  p.Name,
-		Mode:    p.Mode,
+		Mode:    modeName(r.Shadow),
 		Strikes: r.Strikes,
 		Since:   r.Since.Wall().UTC().Truncate(time.Millisecond),
 		Until:   r.Until.Wall().UTC().Truncate(time.Millisecond),

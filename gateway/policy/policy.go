@@ -33,42 +33,45 @@ type Pool interface {
 
 // policy is a compiled limit.
 type policy struct {
-	readsTokens bool // Its cost or settle does, so it applies only to the metered calls of model APIs.
-	readsPrice  bool // Its units are money. This implies readsTokens.
-	*config.Policy
-	item       uint64 // its part of usage.ID.Item
-	order      int    // rises through the configuration
-	parent     *policy
-	off        bool          // only its children are charged
-	shadow     bool          // only counts and reports
-	tag        bool          // only tells the endpoint
-	soft       bool          // never refuses: shadow or tag
-	seats      bool          // limits concurrency
-	needsPeers bool          // refuses when the other gateways are late
-	books      bool          // whether its limiter books turns
-	fair       bool          // whether its queue has order: fair
-	retriesFor time.Duration // how long a refused request may keep asking; 0 if the limiter schedules the wait, or there is none
-	priority   request.Priority
-	wantsToken bool   // it or an ancestor depends on a token
-	window     string // in words; "" for seats
+	readsTokens    bool   // Its cost or settle does, so it applies only to the metered calls of model APIs.
+	readsPrice     bool   // Its units are money. This implies readsTokens.
+	*config.Policy        // Its overrides are only those that set a limit.
+	item           uint64 // its part of usage.ID.Item
+	order          int    // rises through the configuration
+	parent         *policy
+	off            bool          // only its children are charged
+	shadow         bool          // only counts and reports, for all requests
+	tag            bool          // only tells the endpoint, where it is enforced
+	soft           bool          // never refuses: shadow or tag
+	seats          bool          // limits concurrency
+	needsPeers     bool          // refuses when the other gateways are late
+	books          bool          // whether its limiter books turns
+	fair           bool          // whether its queue has order: fair
+	retriesFor     time.Duration // how long a refused request may keep asking; 0 if the limiter schedules the wait, or there is none
+	priority       request.Priority
+	wantsToken     bool   // it or an ancestor depends on a token
+	window         string // in words; "" for seats
 
-	dims      []int
-	omittable uint64 // a bit for each of dims that the client's address can stand in for
-	hasher    limiter.Hasher
-	keys      *customer.Directory // set if one of dims is the built-in key_id
-	keyIDDim  int
-	keyGroup  int           // equal for policies with the same dims and hasher
-	when      *expr.Program // nil: always
-	cost      *expr.Program // nil: fixedCost
-	fixedCost int64
-	settle    *expr.Settle
-	resetWhen *expr.Settle  // It is nil if no response resets a key.
-	distinct  *distinctRule // It is nil if the policy counts requests.
-	penalty   *penaltyRule
-	used      []int        // the dimensions of its key and its expressions
-	reads     []expr.Reads // of all its expressions
-	parts     expr.Parts   // used and reads as one set
-	charging  expr.Parts   // those of the parts that it reads whenever it applies
+	dims           []int
+	omittable      uint64 // a bit for each of dims that the client's address can stand in for
+	hasher         limiter.Hasher
+	keys           *customer.Directory // set if one of dims is the built-in key_id
+	keyIDDim       int
+	keyGroup       int           // equal for policies with the same dims and hasher
+	when           *expr.Program // nil: always
+	cost           *expr.Program // nil: fixedCost
+	fixedCost      int64
+	settle         *expr.Settle
+	settlesBatches bool          // whether settle gives the cost of a whole batch
+	resetWhen      *expr.Settle  // It is nil if no response resets a key.
+	distinct       *distinctRule // It is nil if the policy counts requests.
+	penalty        *penaltyRule
+	used           []int        // the dimensions of its key and its expressions
+	reads          []expr.Reads // of all its expressions
+	parts          expr.Parts   // used and reads as one set
+	charging       expr.Parts   // those of the parts that it reads whenever it applies
+
+	modes *modes // nil unless it has both modes
 
 	overrides  index
 	conditions []*expr.Program // of the overrides
@@ -105,7 +108,9 @@ type variant struct {
 	declared  config.Numbers // as the configuration or the customer has them
 	tier      *limiter.Tier  // nil: the numbers are the limiter's
 	exempt    bool           // the limit is unlimited
-	soft      bool           // it is exempt, or its policy never refuses
+	shadow    bool           // it is in shadow mode
+	twin      *variant       // the same in the other mode, or nil
+	soft      bool           // it never refuses: it is exempt or in shadow mode, or its policy tags
 	uncounted bool           // nothing is spent: the limit is 0, or it is exempt from a rate
 
 	identity  string
@@ -253,6 +258,9 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 		return uses
 	}
 	u := use{p: p, v: p.table[p.pick(r)], omitted: omitted}
+	if p.modes != nil {
+		u.v = u.v.inMode(p.inShadowFor(r))
+	}
 	if p.distinct != nil {
 		if _, ok := r.Dimension(p.distinct.dim); !ok {
 			return uses
@@ -361,7 +369,7 @@ func (p *policy) limiters() []*variant {
 	return append(slices.Clip(p.variants), p.distinct.marks)
 }
 
-// enforces reports whether p or one of its ancestors is enforced.
+// enforces reports whether p or one of its ancestors is enforced for some requests.
 func (p *policy) enforces() bool { return p != nil && (!p.off && !p.shadow || p.parent.enforces()) }
 
 // covers reports whether p is configured for a route.

@@ -53,7 +53,7 @@ func (u *use) needs() int64 {
 // lostToProbes reports whether u's probe was refused only because other probes hold the last units, as they do while their
 // requests wait for a peer or the store. Those units come back, so the limit is not used up.
 func (u *use) lostToProbes(d limiter.Decision) bool {
-	if u.isStrict() || u.p.books { // Without its probe, a request would skip a bucket's queue.
+	if u.isStrict() || (u.p.books && !u.v.shadow) { // Without its probe, a request would skip a bucket's queue.
 		return false
 	}
 	return u.probes && u.p.alwaysProbes() && d.Retry == limiter.Soon

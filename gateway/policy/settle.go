@@ -262,6 +262,10 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			continue
 		}
 		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n+u.unreserved)
+		isWhole := b.calls != nil && u.p.settlesBatches && u.p.distinct == nil
+		if isWhole && slices.ContainsFunc(b.uses[:i], u.sharesCountWith) { // That use has paid for the batch.
+			n = 0
+		}
 		mayHaveOutput := b.resp.Status() < http.StatusBadRequest || b.resp.WasLeft()
 		if err != nil && at != running && mayHaveOutput {
 			b.chargeWholeEstimate(i, now)
@@ -292,8 +296,31 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			u.n = n
 			b.correctStep(i, n, now)
 		}
+		if isWhole {
+			b.settleCalls(u)
+		}
 		u.reportCost(b.set.registry, b.req, now) // This comes first, so that the request is always either running or reported.
 		b.releaseOf(u.p)
+	}
+}
+
+// sharesCountWith reports whether two uses of a batch spend the same units, under different overrides or modes.
+func (u *use) sharesCountWith(other use) bool {
+	return u.p == other.p && u.key == other.key && u.v.count == other.v.count && !other.v.uncounted
+}
+
+// settleCalls gives the settled cost of a batch's use to its first call, so that usage records it once.
+func (b *Bill) settleCalls(sum *use) {
+	n := sum.n
+	for _, call := range b.calls {
+		for i := range call.uses {
+			u := &call.uses[i]
+			if u.v.listed == sum.v.listed && u.key == sum.key && u.v.shadow == sum.v.shadow {
+				u.n = n
+				u.repriced = true
+				n = 0
+			}
+		}
 	}
 }
 

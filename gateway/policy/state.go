@@ -35,7 +35,12 @@ func (s *Set) compileState(p *policy, old *Set) error {
 		}
 	}
 	if p.Scope == "strict" {
-		return s.compileStrict(p, old)
+		if err := s.compileStrict(p, old); err != nil {
+			return err
+		}
+	}
+	for _, v := range p.variants {
+		v.pair()
 	}
 	return nil
 }

@@ -197,7 +197,11 @@ func (v *variant) sharesRate() bool {
 func (s *Set) addUp(ref KeyRef, parts map[string]KeyPart) PolicyUsage {
 	v, k := s.resolve(ref)
 	p := v.policy
-	u := PolicyUsage{Policy: p.Name, Level: p.Depth, Mode: p.Mode, Algorithm: p.Algorithm, Scope: p.Scope,
+	if p.modes != nil {
+		keys := resolver{set: s}
+		v = v.inMode(keys.applying(v.listed, ref.Name, k, ref.Caller).shadow)
+	}
+	u := PolicyUsage{Policy: p.Name, Level: p.Depth, Mode: v.mode(), Algorithm: p.Algorithm, Scope: p.Scope,
 		Limit: v.Limit, Window: p.window, Burst: v.Burst}
 	var own, told int64 // spent: the sum of what gateways keep to themselves, and the most that one has heard of
 	var reset time.Duration

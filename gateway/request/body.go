@@ -137,6 +137,20 @@ func (b *Body) AddCall(r *Request) {
 	b.Calls = append(b.Calls, call)
 }
 
+// BeforeBody returns a copy of r as it was before its body was read.
+func (r *Request) BeforeBody() *Request {
+	before := &Request{Facts: r.Facts, Credentials: r.Credentials, values: r.values}
+	before.Body = nil
+	before.Trace.Recording = false
+	ofBody := r.Rules.ofBody &^ r.assumed
+	before.known &^= ofBody
+	before.has &^= ofBody
+	for ; ofBody != 0; ofBody &= ofBody - 1 {
+		before.values[bits.TrailingZeros64(ofBody)] = ""
+	}
+	return before
+}
+
 // Fix works out the dimensions of r that have a bit in dims. Their values outlast the body's text.
 func (b *Body) Fix(r *Request, dims uint64) {
 	for ; dims != 0; dims &= dims - 1 {

@@ -16,6 +16,10 @@ type Limit struct {
 	When   *expr.Program // nil: always
 
 	Omittable uint64 // a bit for each of Dims that the client's address can stand in for
+
+	// These are set if the policy is enforced only for some requests.
+	Modes      []*expr.Program // the conditions that decide it
+	IsInShadow func(*Request) bool
 }
 
 // guardedLimit is a limit that applies or not depending on claims. The masks have a bit for each dimension.
@@ -23,6 +27,7 @@ type guardedLimit struct {
 	Limit
 	claims  uint64 // the claims without a default that it reads
 	inWhen  uint64 // those of them that When reads
+	inModes uint64 // those of them that Modes read
 	derived uint64 // the expressions through which it reads them
 }
 
@@ -33,11 +38,16 @@ const maxTrials = 4096
 // [Request.Authenticate] refuses a token that skips the limit for this reason alone.
 func (s *Rules) GuardClaims(l Limit) {
 	g := guardedLimit{Limit: l}
+	for _, when := range l.Modes {
+		g.noteClaims(s, when.Uses())
+	}
+	g.inModes, g.claims = g.claims, 0
 	if l.When != nil {
 		g.noteClaims(s, l.When.Uses())
 	}
 	g.inWhen = g.claims
 	g.noteClaims(s, l.Dims)
+	g.claims |= g.inModes
 	if g.claims != 0 {
 		s.limits = append(s.limits, g)
 		s.claims |= g.claims
@@ -143,6 +153,10 @@ func (r *Request) meetsWithSomeValue(l *guardedLimit, when *expr.Program, open u
 		if l.inWhen&(1<<i) != 0 {
 			when = nil
 		}
+		if l.inModes&(1<<i) != 0 {
+			l = new(*l)
+			l.IsInShadow = nil
+		}
 		r.SetDimension(i, claim)
 		return r.meetsWithSomeValue(l, when, open, trials)
 	}
@@ -155,7 +169,7 @@ func (r *Request) meetsWithSomeValue(l *guardedLimit, when *expr.Program, open u
 	return false
 }
 
-// meets reports whether r has all the dimensions, and the condition holds. As at a policy, an error counts as true.
+// meets reports whether r has all the dimensions, the limit is enforced, and its condition holds. As at a policy, an error counts as true.
 func (r *Request) meets(l *guardedLimit, when *expr.Program) bool {
 	_, hasAddress := r.FallbackAddress()
 	for _, i := range l.Dims {
@@ -163,6 +177,9 @@ func (r *Request) meets(l *guardedLimit, when *expr.Program) bool {
 		if _, ok := r.Dimension(i); !ok && !isReplaced {
 			return false
 		}
+	}
+	if l.IsInShadow != nil && l.IsInShadow(r) {
+		return false
 	}
 	if when == nil {
 		return true

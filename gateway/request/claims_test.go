@@ -98,3 +98,21 @@ func TestListThatSkipsNoLimitAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestListMustNotSelectShadowMode(t *testing.T) {
+	for claims, want := range map[string]bool{`"org":["a","b"]`: true, `"org":["b","c"]`: false, `"org":[1,2]`: true, `"org":"b"`: false} {
+		r := guardedRequest(t, claims, Limit{}, "")
+		enforced, err := r.Rules.Env.Compile(`org == "a"`, expr.Bool)
+		if err != nil {
+			t.Fatal(err)
+		}
+		isInShadow := func(r *Request) bool {
+			isEnforced, _ := enforced.Bool(r)
+			return !isEnforced
+		}
+		r.Rules.GuardClaims(Limit{Modes: []*expr.Program{enforced}, IsInShadow: isInShadow})
+		if got := r.Authenticate().Refuses(); got != want {
+			t.Errorf("a token with %s is refused: got %v, want %v", claims, got, want)
+		}
+	}
+}

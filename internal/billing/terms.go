@@ -73,11 +73,19 @@ func termsOf(conf *config.Config) terms {
 	}
 	for i := range conf.Policies {
 		p := &conf.Policies[i]
-		setsUnits := byCost && p.Mode == "enforce" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
+		setsUnits := byCost && p.MayEnforce() && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
 		setsUnits = setsUnits && !config.ChargesMoney(conf, p)
 		if priced[p.Name] || p.Name == t.Units || setsUnits {
 			t.Policies[p.Name] = fmt.Sprintf("off=%t cost=%q settle=%q when=%q routes=%q",
 				p.Mode == "off", stored(p.Cost), stored(p.Settle), stored(p.When), p.Routes)
+		}
+		if setsUnits && p.HasBothModes() { // The mode decides whether a request's cost is billed.
+			t.Policies[p.Name] += " mode=" + p.Mode
+			for _, o := range p.Overrides {
+				if o.Mode != "" {
+					t.Policies[p.Name] += fmt.Sprintf(" %s=%q", o.Mode, stored(o.When))
+				}
+			}
 		}
 	}
 	for _, text := range lint.PolicyBillingWarnings(conf) {

@@ -112,7 +112,7 @@ func (c *Config) BodyReaders() (readers []bool, named map[string]bool) {
 	everywhere := c.Usage.Enabled && body.inDimensions(c.Usage.By...)
 	named = map[string]bool{}
 	for i := range c.Policies {
-		if p := &c.Policies[i]; p.Mode == "enforce" && !p.byDescriptor && body.inPolicy(p) {
+		if p := &c.Policies[i]; p.MayEnforce() && !p.byDescriptor && body.inPolicy(p) {
 			everywhere = everywhere || len(p.Routes) == 0
 			for _, route := range p.Routes {
 				named[route] = true

@@ -313,8 +313,13 @@ func (b *policySet) checkNumbers(i int) {
 		if o >= 0 {
 			at = fmt.Sprintf("overrides[%d].", o)
 		}
-		if limit, burst := p.amounts(o); limit.Units < 0 && burst != limit {
+		limit, burst := p.amounts(o)
+		if limit.Units < 0 && burst != limit {
 			b.fault(i, at+"burst", "a limit of %v cannot have a burst: remove `burst`", limit)
+		}
+		setsOnlyMode := o >= 0 && p.Overrides[o].Mode != "" && !p.Overrides[o].SetsLimit()
+		if setsOnlyMode && burst != limit {
+			b.fault(i, at+"burst", "an override without a limit cannot have a burst: add `limit`, or remove `burst`")
 		}
 		for _, n := range b.numbersBy(i, o) {
 			if p.Algorithm == "sliding_window" && n.Limit > maxSliding {
@@ -372,6 +377,9 @@ func (b *policySet) numbers(i int) []Numbers {
 // numbersBy returns those by one override, or none of them.
 func (b *policySet) numbersBy(i, override int) []Numbers {
 	p := &b.policies[i]
+	if override >= 0 && !p.Overrides[override].SetsLimit() {
+		return nil
+	}
 	if !p.Relative(override) || p.Parent == "" {
 		return []Numbers{p.Numbers(override, Numbers{})}
 	}

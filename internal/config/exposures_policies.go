@@ -33,7 +33,7 @@ func (c *Config) reaches() []reach {
 	return all
 }
 
-func (r reach) refuses() bool { return r.Mode == "enforce" && r.Action != "tag" }
+func (r reach) refuses() bool { return r.MayEnforce() && r.Action != "tag" }
 
 // kind is equal for policies that can replace each other.
 func (r reach) kind() string { return fmt.Sprint(r.Policy.kind(), r.needsAPI) }
@@ -110,6 +110,7 @@ func (e *edit) findInPolicies() {
 			successors = own
 		}
 		report(lostRequests(was, successors), nil)
+		report(lostEnforcement(was, successors), nil)
 		report(e.lostSharing(was, successors), nil)
 	}
 }
@@ -161,6 +162,15 @@ func lostRequests(was reach, successors []reach) string {
 		return ""
 	}
 	return "now limits only the requests for which " + successors[0].When
+}
+
+// lostEnforcement reports a policy that has gone into shadow mode, except for some overrides.
+func lostEnforcement(was reach, successors []reach) string {
+	isEnforced := func(r reach) bool { return r.Mode == "enforce" }
+	if len(successors) == 0 || !isEnforced(was) || slices.ContainsFunc(successors, isEnforced) {
+		return ""
+	}
+	return "now limits only the requests of its overrides with `mode: enforce`"
 }
 
 const noLongerShared = "is no longer shared, so each gateway grants the full limit"

@@ -48,6 +48,7 @@ func TestExposedSince(t *testing.T) {
 }
 
 func TestPoliciesThatNoLongerLimit(t *testing.T) {
+	const forOne = `overrides: [{when: 'ip == "10.0.0.1"', mode: enforce}]`
 	const routes = doorBase + "routes: [{name: login, match: {path: /login}, pool: p}, {name: rest, pool: p}]\n"
 	policy := func(name, keys string) string {
 		return "{name: " + name + ", limit: 5, dimensions: [ip], " + keys + "}, "
@@ -64,7 +65,11 @@ func TestPoliciesThatNoLongerLimit(t *testing.T) {
 		"a narrower one is new": {everywhere, policy("search", `when: 'request.path == "/search"'`), "the policy all no longer limits requests"},
 		"it is renamed":         {onLogin, policy("logins", "routes: [login]"), ""},
 		"it is widened":         {onLogin, policy("few", ""), ""},
-		"it never limited":      {policy("trial", "mode: shadow"), "", ""},
+		"it is enforced for one client": {everywhere, policy("all", "mode: shadow, "+forOne),
+			"the policy all now limits only the requests of its overrides with `mode: enforce`"},
+		"its only enforcement ends": {policy("all", "mode: shadow, "+forOne), policy("all", "mode: shadow"), "the policy all no longer limits requests"},
+		"it is rolled out":          {policy("all", "mode: shadow, "+forOne), everywhere, ""},
+		"it never limited":          {policy("trial", "mode: shadow"), "", ""},
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": routes + "policies: [" + c.before + "]"}.mustLoad(t)

@@ -25,7 +25,7 @@ type Policy struct {
 	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
 	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"enforcement mode; 'shadow' counts and reports requests but never rejects them"`
 	Parent      string     `yaml:"parent" doc:"parent policy; a request is charged to both policies or to neither. Omitted keys are inherited, except for 'overrides' and 'burst' (which defaults to 'limit')"`
-	Overrides   []Override `yaml:"overrides" doc:"different limits for some requests; the first match wins. Not inherited"`
+	Overrides   []Override `yaml:"overrides" doc:"a different limit or mode for some requests; the first match that sets each one wins. Not inherited"`
 	SharedCount bool       `yaml:"shared_count" sparse:"view" doc:"if true, each key has one usage counter across all overrides, so usage carries over when a client's plan changes. Applies to quota, concurrency, and fixed or sliding windows of a minute or more"`
 	Granularity int        `yaml:"granularity" default:"60" min:"1" max:"1000" doc:"number of sub-windows in a sliding window; higher values are more accurate but use more memory per bucket"`
 	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority of requests under this policy"`
@@ -66,16 +66,20 @@ type Policy struct {
 	warnings *WarningCache // set for a policy from the API, because finding its warnings parses its expressions
 }
 
-// Override is a different limit for requests that meet When.
+// Override is a different limit or mode for requests that meet When.
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL condition that selects the requests to override"`
-	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
+	Limit Amount `yaml:"limit" required:"unless mode" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
 	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. An override that doesn't lower a client's limit also keeps its larger burst"`
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
+	Mode  string `yaml:"mode" enum:"enforce,shadow" sparse:"view" doc:"mode for these requests instead of the policy's. An override with only a mode changes no limit, and hides no other override"`
 
 	omitsBurst bool  // whether Burst is only a copy of Limit
 	keptBurst  int64 // the policy's larger burst, which views show in place of that copy, or 0
 }
+
+// SetsLimit reports whether the override has a limit, and not only a mode.
+func (o *Override) SetsLimit() bool { return o.Limit != Amount{} }
 
 // OmitsBurst reports whether the algorithm has a burst, and the override names none.
 func (o *Override) OmitsBurst() bool { return o.omitsBurst }
@@ -132,6 +136,19 @@ func (p *Policy) Counts() bool {
 		return p.Window.Every >= time.Minute || p.Distinct != ""
 	}
 	return false
+}
+
+// HasBothModes reports whether overrides make the policy enforced for some requests, and in shadow mode for others.
+func (p *Policy) HasBothModes() bool {
+	return p.Mode != "off" && slices.ContainsFunc(p.Overrides, func(o Override) bool { return o.Mode != "" && o.Mode != p.Mode })
+}
+
+// MayEnforce reports whether the policy is enforced for some requests.
+func (p *Policy) MayEnforce() bool { return p.Mode == "enforce" || p.HasBothModes() }
+
+// LimitOverrides returns a copy of the overrides that set a limit.
+func (p *Policy) LimitOverrides() []Override {
+	return slices.DeleteFunc(slices.Clone(p.Overrides), func(o Override) bool { return !o.SetsLimit() })
 }
 
 // Needs returns the dimensions that a request must have for the policy to apply.

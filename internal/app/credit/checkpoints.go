@@ -240,7 +240,7 @@ func formerLimit(q policy.CustomerQuota, c *customer.Customer, now mono.Time) (h
 func nextCheckpoint(q policy.CustomerQuota, c *customer.Customer, spent int64, now mono.Time) customer.Checkpoint {
 	p := q.Config()
 	credit, base := q.Credit(c, now)
-	refusesNothing := p.Mode != "enforce" || p.Action == "tag"
+	refusesNothing := !q.IsEnforcedFor(c, now) || p.Action == "tag"
 	wasJustRaised := base > credit.Base && p.Settle == ""
 	switch {
 	case spent < 0:

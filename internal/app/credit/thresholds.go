@@ -44,7 +44,7 @@ func (f *thresholdFinder) Thresholds(ctx context.Context, all []*customer.Custom
 	var found []threshold
 	quotas := f.allowances.quotas()
 	for _, name := range slices.Sorted(maps.Keys(quotas)) {
-		if q := quotas[name]; q.Config().Mode == "enforce" && !f.lost.mayCorrect(q.Config()) {
+		if q := quotas[name]; q.MayEnforce() && !f.lost.mayCorrect(q.Config()) {
 			found = append(found, f.crossedThresholds(ctx, q, all)...)
 		}
 	}
@@ -80,7 +80,9 @@ func (f *thresholdFinder) crossedThresholds(ctx context.Context, q policy.Custom
 		}
 		find := func(reserved map[string]policy.Reserved) (found []threshold) {
 			for i, c := range batch {
-				found = append(found, f.thresholdsOf(c, balances[i], reserved[c.Name], resets, shares)...)
+				if q.IsEnforcedFor(c, now) {
+					found = append(found, f.thresholdsOf(c, balances[i], reserved[c.Name], resets, shares)...)
+				}
 			}
 			return found
 		}

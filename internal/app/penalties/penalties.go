@@ -142,6 +142,9 @@ func (c *Penalties) Observe(s *telemetry.Sources) {
 			if p := &policies[i]; p.Penalty != nil && p.Mode != "off" {
 				for _, name := range p.Names() {
 					stats.Active[p.Name] += byName[penalty.ID{Policy: name, Shadow: p.Mode == "shadow"}]
+					if p.HasBothModes() {
+						stats.Active[p.Name] += byName[penalty.ID{Policy: name, Shadow: p.Mode != "shadow"}]
+					}
 				}
 			}
 		}

@@ -28,7 +28,7 @@ func PolicyBillingWarnings(conf *config.Config) iter.Seq2[int, string] {
 			off := p.Mode == "off"
 			maySetUnits := billsUnits && c.Usage.Units == "" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
 			maySetUnits = maySetUnits && !config.ChargesMoney(c.Config, p)
-			isCredit := !p.Window.Renews() && p.Mode == "enforce" && p.Parent == "" && config.ChargesMoney(c.Config, p)
+			isCredit := !p.Window.Renews() && p.MayEnforce() && p.Parent == "" && config.ChargesMoney(c.Config, p)
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
@@ -36,6 +36,8 @@ func PolicyBillingWarnings(conf *config.Config) iter.Seq2[int, string] {
 			case isCredit && !p.Prepaid && !p.StatesPrepaid():
 				text = "charges for tokens that invoices also bill: set `prepaid: true` if customers have paid for this credit, or " +
 					"`prepaid: false` if it only caps their spending"
+			case maySetUnits && p.HasBothModes():
+				text = "is in shadow mode for some requests, so its cost is billed only for the others; set usage.units to the policy you bill by"
 			case maySetUnits && p.Mode != "enforce":
 				text = fmt.Sprintf("has `mode: %s`, so its cost is not billed; set usage.units to the policy you bill by", p.Mode)
 			case maySetUnits:

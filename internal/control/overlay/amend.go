@@ -37,12 +37,12 @@ func (d *Draft) AmendPolicy(name string, change PolicyChange) error {
 	})
 }
 
-// withExemption puts an exemption before a policy's overrides, because the first match wins. It replaces one of the same condition.
+// withExemption puts an exemption before a policy's overrides, because the first match wins. It replaces a limit of the same condition.
 func withExemption(overrides any, when string) []any {
 	others, _ := overrides.([]any)
 	others = slices.DeleteFunc(others, func(o any) bool {
 		keys, _ := o.(map[string]any)
-		return keys["when"] == when
+		return keys["when"] == when && keys["limit"] != nil
 	})
 	return slices.Insert(others, 0, any(map[string]any{"when": when, "limit": "unlimited"}))
 }

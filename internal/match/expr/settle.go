@@ -172,6 +172,13 @@ func holdsWhole(t *types.Type) bool {
 // Needs returns what the expression reads of a response.
 func (s *Settle) Needs() Needs { return s.needs }
 
+// MeasuresWhole reports whether the expression measures a whole exchange by its size or time, and reads nothing of its content.
+func (s *Settle) MeasuresWhole() bool {
+	n := s.needs
+	readsContent := n.Answer() || n.Messages || s.tokens || s.reads.Body
+	return (n.Bytes || n.ServerTime) && !readsContent
+}
+
 // Paths returns what the expression reads of response.json; nil if nothing.
 func (s *Settle) Paths() *jsonpick.Paths { return s.paths }
 

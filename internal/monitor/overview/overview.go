@@ -157,7 +157,7 @@ func (b *Board) shared() traffic {
 	t.Departures = b.departures()
 	for _, p := range b.policyRates(nil) {
 		if p.Shared && p.rate != (policy.Rates{}) {
-			t.Policies[p.Policy] = p.rate
+			t.Policies[p.Key] = p.rate
 		}
 	}
 	for _, a := range b.ownKeys() {

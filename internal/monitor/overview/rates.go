@@ -109,7 +109,7 @@ func (b *Board) policyRates(others map[string]*traffic) []policyRate {
 		allowed, refused, known := b.policies.over(minute, t.Policy, t.Mode)
 		rate := policy.Rates{Allowed: allowed, Refused: refused}
 		for _, other := range others {
-			if theirs, ok := other.Policies[t.Policy]; ok && t.Shared {
+			if theirs, ok := other.Policies[t.Key]; ok && t.Shared {
 				rate, known = plus(rate, theirs), true
 			}
 		}
@@ -128,7 +128,7 @@ func plus(a, b policy.Rates) policy.Rates {
 func (b *Board) Summary() policy.NodeSummary {
 	others, rates := b.traffic.gather(), map[string]*policy.Rates{}
 	for _, p := range b.policyRates(others.current) {
-		rates[p.Policy] = new(p.rate)
+		rates[p.Key] = new(p.rate)
 	}
 	sum := b.from.Policies().Summary()
 	sum.Unreachable = others.unreachable

@@ -104,6 +104,13 @@ func (rd *reader) choosePolicies(only []string) error {
 		if len(only) > 0 && !chosen[p.Name] {
 			p.Mode = "off"
 		}
+		if p.Mode == "enforce" && p.HasBothModes() {
+			rd.warn("policy %s is in shadow mode for some requests, but is replayed as if it were enforced for all", p.Name)
+		}
+		p.Overrides = p.LimitOverrides()
+		for j := range p.Overrides {
+			p.Overrides[j].Mode = ""
+		}
 		if p.Mode == "shadow" {
 			p.Mode = "enforce"
 			rd.warn("policy %s is in shadow mode, but is replayed as if it were enforced", p.Name)

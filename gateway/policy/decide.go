@@ -39,6 +39,9 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verd
 		}
 	}
 	b.planSteps(route, r)
+	if b.wantsUpload {
+		b.watchUpload(c)
+	}
 	if len(b.uses) == 0 {
 		return v
 	}

@@ -156,11 +156,12 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 // responseOf returns a response of which only the status and the size are known.
 func responseOf(status int, bytes int64) *cost.Response {
 	r := &cost.Response{Sent: bytes, Waited: -1}
+	r.Received.Store(-1)
 	r.Begin(status, nil)
 	return r
 }
 
-var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms|tokens|price)|\brequest\s*\.\s*(messages|tokens|price)`)
+var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms|tokens|price)|\brequest\s*\.\s*(bytes|messages|tokens|price)`)
 
 // ReadsContent reports whether a settle expression needs more of a response than its status and size.
 func ReadsContent(settle string) bool { return content.MatchString(settle) }

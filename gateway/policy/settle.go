@@ -20,8 +20,13 @@ type correction struct {
 	corrected     bool
 	wantsJSON     bool
 	wantsMessages bool
+	wantsUpload   bool
+	upload        uploader // set if wantsUpload, and the client sends the body itself
 	tokens        cost.Metered
 }
+
+// uploader is a Client that counts the bytes of its request's body. Only the goroutine that reads the body may ask.
+type uploader interface{ BytesRead() int64 }
 
 // awaits notes what an expression needs of the response. The expression may be nil.
 func (c *charged) awaits(e *expr.Settle) {
@@ -29,6 +34,7 @@ func (c *charged) awaits(e *expr.Settle) {
 		c.correctable = true
 		c.wantsJSON = c.wantsJSON || e.Needs().Body()
 		c.wantsMessages = c.wantsMessages || e.Needs().Messages
+		c.wantsUpload = c.wantsUpload || e.Needs().RequestBytes
 		c.WantsServerTime = c.WantsServerTime || e.Needs().ServerTime
 	}
 }
@@ -111,8 +117,29 @@ func (b *Bill) Keep(p []byte) bool {
 
 func (b *Bill) dropBody() { b.resp.DropBody(&b.set.registry.kept) }
 
-// RequestPiece counts the gRPC messages in a piece of the request's body. It may run in the upload's goroutine.
+// watchUpload begins to count the body that c sends. Some of it may have been read already.
+func (b *Bill) watchUpload(c Client) {
+	b.upload, _ = c.(uploader)
+	if b.upload == nil {
+		b.resp.Received.Store(-1)
+		return
+	}
+	b.resp.Received.Store(b.upload.BytesRead())
+}
+
+// Tunneled adds the bytes that the client has sent after an upgrade. Call it before Correct.
+func (b *Bill) Tunneled(bytesIn int64) {
+	if b.upload != nil {
+		b.resp.Received.Add(bytesIn)
+	}
+}
+
+// RequestPiece follows each read of the request's body. It notes the bytes received, and counts the gRPC messages in the piece.
+// It may run in the upload's goroutine.
 func (b *Bill) RequestPiece(p []byte) {
+	if b.upload != nil {
+		b.resp.Received.Store(b.upload.BytesRead())
+	}
 	if b.resp.Counting {
 		b.resp.In.Scan(p)
 	}
@@ -214,10 +241,11 @@ func (b *Bill) Failed(status int, fields Fields, sent int64) {
 // Reopen lets another response correct the costs again, when the first was withheld and a fallback pool is tried.
 func (b *Bill) Reopen() { b.corrected = false }
 
-// Unanswered charges for the gRPC messages, the tokens and the server's time of a request that reached an endpoint, but gets the gateway's own
+// Unanswered charges for the gRPC messages, the tokens, the upload and the server's time of a request that reached an endpoint, but gets the gateway's own
 // reply. Otherwise leaving early would be a way to pay less.
 func (b *Bill) Unanswered(status int, sent int64) {
-	if (b.resp.Counting || b.WantsServerTime || b.resp.ModelCall != nil) && b.WantsResponse() {
+	isMeasured := b.resp.Counting || b.WantsServerTime || b.wantsUpload || b.resp.ModelCall != nil
+	if isMeasured && b.WantsResponse() {
 		b.corrected = true
 		b.dropBody()
 		b.resp.Begin(status, nil)
@@ -234,7 +262,7 @@ type stage uint8
 
 const (
 	answered   stage = iota // all
-	unanswered              // those that count messages or tokens, and upwards those that read the server's time
+	unanswered              // those that count messages or tokens, and upwards those that read the upload or the server's time
 	running                 // those that count messages, and only upwards
 )
 
@@ -254,8 +282,9 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		}
 		byMessages := b.resp.Counting && u.p.settle.Needs().Messages
 		byTokens := at == unanswered && u.p.settle.Needs().Tokens
-		byTime := at == unanswered && !byMessages && !byTokens && u.p.settle.Needs().ServerTime
-		if at != answered && !byMessages && !byTokens && !byTime {
+		isMeasured := u.p.settle.Needs().ServerTime || u.p.settle.Needs().RequestBytes
+		byMeasure := at == unanswered && !byMessages && !byTokens && isMeasured
+		if at != answered && !byMessages && !byTokens && !byMeasure {
 			if at == unanswered {
 				b.chargeWholeEstimate(i, now)
 			}
@@ -271,7 +300,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			b.chargeWholeEstimate(i, now)
 		}
 		switch {
-		case (at == running || byTime) && (err != nil || n <= u.n):
+		case (at == running || byMeasure) && (err != nil || n <= u.n):
 			continue
 		case err != nil && b.resp.WasLeft(): // Nothing is wrong with the expression or the server.
 			u.p.cell.Estimated()

@@ -182,6 +182,7 @@ func (r *Relay) Prepare() (v verdict.Verdict) {
 		r.kept, v = r.recoder().ChangeRequest(r.kept, c, r.Request)
 		r.body, r.stored, r.touched = r.kept, !v.Refuses(), true
 		r.Visit.Begun = mono.Now()
+		r.Bill.RequestPiece(nil) // The changed body has no messages, but the client's bytes count.
 		return v
 	case c.BodyLimit() > 0 && left > c.BodyLimit():
 		err = http1.BodyTooLarge

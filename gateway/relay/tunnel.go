@@ -56,6 +56,7 @@ func (r *Relay) tunnel() {
 	if o.OnMessages != nil {
 		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())
 	}
+	r.Bill.Tunneled(r.BytesIn)
 	r.Bill.Correct(r.BytesOut, true)
 	r.release(false)
 }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -247,7 +246,7 @@ func rejectSeparators(flag string, pairs []string) error {
 func (f *termsFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.plan, "plan", "", `name of a plan in the configuration file, or "" for no plan`)
 	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; repeatable")
-	c.Flags().StringSliceVar(&f.limits, "limit", nil, "custom limit as POLICY=NUMBER or POLICY=unlimited, or POLICY=plan to remove it; repeatable")
+	c.Flags().StringSliceVar(&f.limits, "limit", nil, "custom limit as POLICY=NUMBER, POLICY=10GiB or POLICY=unlimited, or POLICY=plan to remove it; repeatable")
 	c.Flags().StringSliceVar(&f.bursts, "burst", nil, "burst for a custom limit, as POLICY=NUMBER (default: the limit; a raise keeps a larger burst)")
 	c.Flags().StringVar(&f.until, "until", "", "when the custom limits expire: a date (00:00 in usage.timezone), a timestamp, or a duration such as 30d")
 }
@@ -274,18 +273,18 @@ func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err 
 			change.Limits[policy] = nil
 			continue
 		}
-		n, err := strconv.ParseInt(text, 10, 64)
+		n, err := config.ParseUnits(text)
 		if strings.EqualFold(text, "unlimited") {
 			n = config.Unlimited
 		} else if err != nil || n < 0 {
-			return change, usageError{fmt.Errorf("--limit %q: use POLICY=NUMBER such as monthly=5000, or POLICY=plan to remove the custom limit", pair)}
+			return change, usageError{fmt.Errorf("--limit %q: use POLICY=NUMBER such as monthly=5000 or uploads=10GiB, or POLICY=plan to remove the custom limit", pair)}
 		}
 		change.Limits[policy] = &api.LimitChange{Limit: &n, Until: f.until}
 		setsLimit = true
 	}
 	for _, pair := range f.bursts {
 		policy, text, _ := strings.Cut(pair, "=")
-		n, err := strconv.ParseInt(text, 10, 64)
+		n, err := config.ParseUnits(text)
 		if err != nil || n < 1 || isTopUp(pair) || change.Limits[policy] == nil {
 			return change, usageError{fmt.Errorf("--burst %q: use POLICY=NUMBER, together with --limit for that policy", pair)}
 		}

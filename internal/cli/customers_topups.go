@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"weir/internal/admin/api"
+	"weir/internal/config"
 )
 
 var errTopUpAlone = usageError{errors.New("a top-up can't be combined with other changes: run weir customers set NAME --limit POLICY=+NUMBER --id ID")}
@@ -26,13 +26,13 @@ func (w *customerWrite) topUp(cmd *cobra.Command, name string, limits []string, 
 		return errTopUpAlone
 	}
 	policy, text, _ := strings.Cut(limits[0], "=")
-	units, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
+	units, err := config.ParseUnits(strings.TrimPrefix(text, "+"))
+	if err != nil || units < 0 {
 		return usageError{fmt.Errorf("--limit %q: use a whole number after the plus sign, such as credit=+5000", limits[0])}
 	}
 	reply, err := sendCustomers(cmd.Context(), &w.gw, api.CreateTopUp, api.TopUpCreation{
 		CustomerPath: api.CustomerPath{Name: name},
-		Body:         api.NewTopUp{Policy: policy, Units: units, ID: id},
+		Body:         api.NewTopUp{Policy: policy, Units: int64(units), ID: id},
 	})
 	return w.printTopUp(cmd, reply, err)
 }

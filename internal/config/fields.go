@@ -35,6 +35,7 @@ type field struct {
 	words     []word   // words: named values such as off=0, exempt from min and max
 	auto      string   // auto: listed or plain; the word auto equals omitting the key; see auto.go
 	write     string   // write: what a value that cannot be read should be
+	sized     bool     // sized: a number of units that may also be written as a size
 	list      bool     // list: a string that the file may also give as a list; see joinList
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
 	template  string   // template: text or dimensions; ${names} that are no environment variables are left as they are
@@ -92,6 +93,7 @@ func layoutOf(t reflect.Type) *layout {
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {
 			f.required, f.unless = true, other
 		}
+		f.sized = sf.Tag.Get("sized") == "true"
 		f.auto = sf.Tag.Get("auto")
 		f.words = parseWords(sf.Tag.Get("words"))
 		if e := sf.Tag.Get("enum"); e != "" {
@@ -167,7 +169,14 @@ func (f *field) set(v reflect.Value, text string) string {
 		}
 		return ""
 	}
-	problem := setScalar(v, text)
+	var problem string
+	if f.sized && hasSizeUnit(text) {
+		var size Size
+		size, problem = parseSize(text)
+		v.SetInt(int64(size))
+	} else {
+		problem = setScalar(v, text)
+	}
 	if i := strings.LastIndex(problem, ": use "); i >= 0 {
 		problem = problem[:i] + ": use " + f.fitAdvice(v.Type(), problem[i+len(": use "):])
 	}
@@ -259,6 +268,9 @@ func less(a, b reflect.Value) bool {
 func (f *field) fitAdvice(t reflect.Type, advice string) string {
 	if f.write != "" {
 		return f.write
+	}
+	if (f.sized || t == amountType) && hasSizeUnit(advice) {
+		return advice
 	}
 	if t == amountType && (strings.HasPrefix(advice, "limit: ") || strings.HasPrefix(advice, "more than ")) {
 		return advice // its numbers are not values of this key

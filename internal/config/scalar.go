@@ -27,7 +27,7 @@ type Percent float64
 // Ratio is a number from 0 to 1, written 0.8 or 80%.
 type Ratio float64
 
-// Amount is a number of units, written 1000, or a share of the parent's number, written 5%. At most one is not zero; both are
+// Amount is a number of units, written 1000 or 10GiB, or a share of the parent's number, written 5%. At most one is not zero; both are
 // zero where it is not given.
 type Amount struct {
 	Units int64
@@ -296,8 +296,12 @@ func (p Percent) String() string {
 // calendar are the periods that a Window can be.
 var calendar = []string{"hour", "day", "week", "month", "year", "never"}
 
-// parseAmount reads 1000 or 5%.
+// parseAmount reads 1000, 10GiB or 5%.
 func parseAmount(text string) (Amount, string) {
+	if hasSizeUnit(text) {
+		size, problem := parseSize(text)
+		return Amount{Units: int64(size)}, problem
+	}
 	if !strings.HasSuffix(text, "%") {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {

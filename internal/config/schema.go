@@ -122,7 +122,7 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 		most, _ := parseRatio(cmp.Or(f.max, "1"))
 		return orVariable(schema{"type": "number", "minimum": least, "maximum": most}, schema{"type": "string", "pattern": percentPattern})
 	case amountType:
-		return orVariable(integerSchema(f), schema{"type": "string", "pattern": percentPattern})
+		return orVariable(integerSchema(f), schema{"type": "string", "pattern": percentPattern}, schema{"type": "string", "pattern": SizePattern})
 	case windowType:
 		return orVariable(schema{"enum": calendar}, schema{"type": "string", "pattern": durationPattern})
 	}
@@ -148,6 +148,9 @@ func valueSchema(f *field, t reflect.Type, defs schema) schema {
 	case reflect.Bool:
 		return orVariable(schema{"type": "boolean"})
 	case reflect.Int, reflect.Int64:
+		if f.sized {
+			return orVariable(integerSchema(f), schema{"type": "string", "pattern": SizePattern})
+		}
 		return orVariable(integerSchema(f))
 	}
 	if f.enum != nil {

@@ -28,8 +28,8 @@ type FormerPlan struct {
 
 // CustomerLimit is a customer's own limit for one policy.
 type CustomerLimit struct {
-	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's limit; 0 refuses every request"`
-	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's burst; defaults to 'limit', or to the customer's larger burst if this doesn't lower its limit"`
+	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" sized:"true" doc:"overrides the plan's or the policy's limit; 0 refuses every request"`
+	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" sized:"true" doc:"overrides the plan's or the policy's burst; defaults to 'limit', or to the customer's larger burst if this doesn't lower its limit"`
 	Until string `yaml:"until" doc:"when the custom limit expires, in usage.timezone; default: never"`
 }
 

@@ -19,8 +19,8 @@ type Plan struct {
 
 // PlanLimit is a plan's numbers for one policy.
 type PlanLimit struct {
-	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units allowed in each of the policy's windows; 0 refuses every request"`
-	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to 'limit', or to the policy's larger burst if the plan doesn't lower the limit. Applies to token_bucket, leaky_bucket and adaptive"`
+	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" sized:"true" words:"unlimited=-1,0=-2" doc:"units allowed in each of the policy's windows; 0 refuses every request"`
+	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" sized:"true" doc:"bucket size; defaults to 'limit', or to the policy's larger burst if the plan doesn't lower the limit. Applies to token_bucket, leaky_bucket and adaptive"`
 }
 
 // The limits that are no positive number of units. They stand in PlanLimit.Limit, in the Limit of an Override, and in Numbers.

@@ -1,8 +1,13 @@
 package limits
 
 import (
+	"fmt"
+	"io"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"weir/tests/fixtures"
 	"weir/tests/harness"
@@ -81,4 +86,56 @@ func TestEnforceForOneTenant(t *testing.T) {
 	}
 	post(http.StatusTooManyRequests, "acme", "/write", json, `{"op":"c"}`)
 	post(http.StatusOK, "other", "/write", json, `{"op":"c"}`)
+}
+
+const uploadsConfig = harness.OnePool + `
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+policies:
+  - {name: uploads, dimensions: [tenant], algorithm: quota, window: never, limit: 1MiB, cost: 0, settle: request.bytes}
+`
+
+// TestUploadQuota charges the bytes of bodies that are small, streamed, chunked or cut off.
+func TestUploadQuota(t *testing.T) {
+	t.Parallel()
+	var cutArrived atomic.Bool
+	up := harness.Serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Tenant") == "cut" && r.Method == http.MethodPost {
+			io.CopyN(io.Discard, r.Body, 100_000)
+			cutArrived.Store(true)
+		}
+		io.Copy(io.Discard, r.Body)
+	})
+	w := harness.Start(t, uploadsConfig, map[string]string{"up": up.Addr})
+	spent := func(tenant string) int {
+		resp, _ := harness.Fetch(t, "GET", w.URL("/"), "", "X-Tenant: "+tenant)
+		return 1<<20 - harness.Left(resp, "uploads")
+	}
+	head := func(tenant string) string { return "POST / HTTP/1.1\r\nHost: test\r\nX-Tenant: " + tenant + "\r\n" }
+	dial := func() *harness.Raw { return harness.Dial(t, strings.TrimPrefix(w.URL(""), "http://")) }
+
+	for _, size := range []int{10, 300_000} {
+		body := strings.Repeat("x", size)
+		plain, chunked := fmt.Sprint("plain", size), fmt.Sprint("chunked", size)
+		harness.Fetch(t, "POST", w.URL("/"), body, "X-Tenant: "+plain)
+		dial().Ask(head(chunked) + fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", size, body))
+		for _, tenant := range []string{plain, chunked} {
+			if got := spent(tenant); got != size {
+				t.Errorf("%s has spent %d bytes, want %d", tenant, got, size)
+			}
+		}
+	}
+
+	cut := dial()
+	cut.Send(head("cut") + "Content-Length: 900000\r\n\r\n" + strings.Repeat("x", 200_000))
+	harness.Eventually(t, 10*time.Second, "the endpoint gets the upload", cutArrived.Load)
+	cut.C.Close()
+	harness.Eventually(t, 10*time.Second, "the aborted upload is charged", func() bool {
+		n := spent("cut")
+		return n >= 100_000 && n <= 200_000
+	})
+
+	harness.Fetch(t, "POST", w.URL("/"), strings.Repeat("x", 1<<20), "X-Tenant: full")
+	if resp, _ := harness.Fetch(t, "POST", w.URL("/"), "x", "X-Tenant: full"); resp.StatusCode != http.StatusTooManyRequests {
+		t.Errorf("an upload over the quota got %d, want 429", resp.StatusCode)
+	}
 }

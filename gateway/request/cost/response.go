@@ -55,13 +55,15 @@ var (
 
 var (
 	_ expr.Trailers = (*Response)(nil)
+	_ expr.Uploaded = (*Response)(nil)
 	_ expr.Timed    = (*Response)(nil)
 )
 
 // Response is what settle expressions see. It implements expr.Response. The zero value is ready for Begin.
-// It belongs to one goroutine, except that In and Out may each be fed by another.
+// It belongs to one goroutine, except that Received, In and Out may each be fed by another.
 type Response struct {
 	Sent     int64          // body bytes that were passed on
+	Received atomic.Int64   // bytes of the request's body so far; negative if unknown
 	Waited   time.Duration  // for the endpoint; negative if unknown
 	Counting bool           // the protocol has messages, and In and Out count them
 	In, Out  MessageCounter // from and to the client
@@ -233,6 +235,9 @@ func (r *Response) Status() int { return r.status }
 
 // Bytes implements expr.Response.
 func (r *Response) Bytes() int64 { return r.Sent }
+
+// RequestBytes implements expr.Uploaded.
+func (r *Response) RequestBytes() int64 { return r.Received.Load() }
 
 // ServerTime implements expr.Timed.
 func (r *Response) ServerTime() time.Duration { return r.Waited }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/config"
 	"weir/internal/monitor/analytics"
 	"weir/internal/monitor/analytics/outlook"
 	"weir/internal/monitor/simulate"
@@ -159,9 +160,9 @@ type Simulation struct {
 
 // NewLimits are the values to try. Minutes is how much traffic to replay, by default 60.
 type NewLimits struct {
-	Limit   *int64 `json:"limit,omitempty" doc:"The limit to simulate, from 1 to 10^15 units. Defaults to the current limit."`
-	Burst   *int64 `json:"burst,omitempty" doc:"The burst size to simulate, from 1 to 10^15 units. Defaults to the current burst, or to the new limit if the current burst equals the current limit."`
-	Minutes *int64 `json:"minutes,omitempty" doc:"The number of minutes of recent traffic to replay, from 1 to 60. Defaults to 60."`
+	Limit   *config.Units `json:"limit,omitempty" doc:"The limit to simulate, from 1 to 10^15 units. Defaults to the current limit."`
+	Burst   *config.Units `json:"burst,omitempty" doc:"The burst size to simulate, from 1 to 10^15 units. Defaults to the current burst, or to the new limit if the current burst equals the current limit."`
+	Minutes *int64        `json:"minutes,omitempty" doc:"The number of minutes of recent traffic to replay, from 1 to 60. Defaults to 60."`
 }
 
 func (s *Simulation) validate(*Call) (err error) {
@@ -174,8 +175,8 @@ func (s *Simulation) validate(*Call) (err error) {
 		}
 		return *n
 	}
-	s.Limit = number("limit", s.Body.Limit, 0, 1e15)
-	s.Burst = number("burst", s.Body.Burst, 0, 1e15)
+	s.Limit = number("limit", (*int64)(s.Body.Limit), 0, 1e15)
+	s.Burst = number("burst", (*int64)(s.Body.Burst), 0, 1e15)
 	s.Last = time.Duration(number("minutes", s.Body.Minutes, 60, 60)) * time.Minute
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/config"
 	"weir/internal/usage/invoice"
 )
 
@@ -110,9 +111,9 @@ type CustomerChange struct {
 
 // LimitChange replaces a customer's own limit for a policy.
 type LimitChange struct {
-	Limit *int64 `json:"limit" doc:"The custom limit, in units. -1 means unlimited."`
-	Burst int64  `json:"burst,omitempty" doc:"The custom burst size, in units, if any."`
-	Until string `json:"until,omitempty" doc:"When the custom limit expires: a date or time in usage.timezone, or a duration such as 30d. Defaults to no expiry."`
+	Limit *config.Units `json:"limit" doc:"The custom limit, in units or as a size such as 10GiB. -1 means unlimited."`
+	Burst config.Units  `json:"burst,omitempty" doc:"The custom burst size, in units or as a size, if any."`
+	Until string        `json:"until,omitempty" doc:"When the custom limit expires: a date or time in usage.timezone, or a duration such as 30d. Defaults to no expiry."`
 }
 
 // Customer is a customer as the API shows it.

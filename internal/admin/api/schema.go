@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/config"
 	"weir/internal/usage/report"
 )
 
@@ -25,6 +26,7 @@ var ownEncodings = map[reflect.Type]object{
 	reflect.TypeFor[[]byte]():           {"type": []string{"string", "null"}, "contentEncoding": "base64"},
 	reflect.TypeFor[policy.Remainder](): {"type": []string{"integer", "null"}},
 	reflect.TypeFor[report.Row]():       {"type": "object", "additionalProperties": object{"type": []string{"string", "number"}}},
+	reflect.TypeFor[config.Units]():     {"type": []string{"integer", "string"}, "pattern": config.SizePattern},
 	reflect.TypeFor[Values]():           {"type": []string{"string", "array"}, "items": object{"type": "string"}},
 }
 

@@ -205,10 +205,10 @@ func (a *allowances) limitOf(policy string, change *api.LimitChange, now time.Ti
 		return l, fmt.Errorf(`%s has no limit: use {"limit": 5000}, or null to remove it`, policy)
 	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > customer.MaxLimit:
 		return l, fmt.Errorf("%s: a limit or burst must be a number from 0 to %d; a limit of -1 means unlimited", policy, int64(customer.MaxLimit))
-	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
+	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: int64(*change.Limit), Burst: int64(change.Burst)}).Burst != int64(change.Burst):
 		return l, fmt.Errorf("%s: %s does not support burst: remove the `burst` value", policy, policies[i].Algorithm)
 	}
-	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
+	l = customer.Limit{Policy: policy, Limit: int64(*change.Limit), Burst: int64(change.Burst)}
 	if l.Until, err = a.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
 	}

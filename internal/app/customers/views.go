@@ -69,7 +69,7 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		if hasEnded(l.Until, now) {
 			continue
 		}
-		if _, err := r.allowances.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
+		if _, err := r.allowances.limitOf(l.Policy, &api.LimitChange{Limit: new(config.Units(l.Limit)), Burst: config.Units(l.Burst)}, now); err != nil {
 			view.Warnings = append(view.Warnings, "a custom limit has no effect: "+err.Error())
 		}
 		isShared := func(p config.Policy) bool { return p.Name == l.Policy && len(p.Dimensions) == 0 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/internal/admin/api"
+	"weir/internal/config"
 )
 
 func customers(s *stage) {
@@ -45,7 +46,7 @@ plans:
 	s.check(admitted == 200, "%d more were admitted (expected exactly 200)", admitted)
 
 	s.say("weir customers set acme --limit monthly=350 --until 7d")
-	change(api.CustomerChange{Limits: map[string]*api.LimitChange{"monthly": {Limit: new(int64(350)), Until: "7d"}}})
+	change(api.CustomerChange{Limits: map[string]*api.LimitChange{"monthly": {Limit: new(config.Units(350)), Until: "7d"}}})
 	s.awaitVerdict(key.Key, "pass")
 	admitted = s.send(2, calls).Admitted
 	s.check(admitted == 50, "%d more were admitted (expected exactly 50)", admitted)

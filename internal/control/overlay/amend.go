@@ -6,14 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"weir/internal/config"
 	"weir/internal/control/seal"
 )
 
 // PolicyChange sets some keys of a stored policy. Those that it leaves out stay as they were written.
 type PolicyChange struct {
-	Limit  *int64 `json:"limit,omitempty" doc:"The new limit, in units. Omit it to keep the current limit."`
-	Burst  *int64 `json:"burst,omitempty" doc:"The new burst size, in units. Omit it to keep the current size."`
-	Exempt string `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
+	Limit  *config.Units `json:"limit,omitempty" doc:"The new limit, in units or as a size such as 10GiB. Omit it to keep the current limit."`
+	Burst  *config.Units `json:"burst,omitempty" doc:"The new burst size, in units or as a size. Omit it to keep the current size."`
+	Exempt string        `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
 }
 
 // SwitchChange sets some keys of a switch. Those that it leaves out stay as they are.

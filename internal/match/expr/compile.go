@@ -240,7 +240,7 @@ func (e *Env) issue(issues *cel.Issues, src string) error {
 func (e *Env) advise(msg string) string {
 	if rest, ok := strings.CutPrefix(msg, "undeclared reference to '"); ok {
 		name, _, _ := strings.Cut(rest, "'")
-		if root, _, _ := strings.Cut(name, "."); (root == "response" || name == varMessagesIn) && e.settle != nil {
+		if root, _, _ := strings.Cut(name, "."); (root == "response" || name == varMessagesIn || name == varBytesIn) && e.settle != nil {
 			return fmt.Sprintf("%s is only available in `settle`: this expression runs before there is a response", name)
 		}
 		return fmt.Sprintf("unknown name %q: use one of %s, or a CEL function", name, strings.Join(e.names, ", "))

@@ -19,6 +19,7 @@
 // A settle expression computes a request's final cost. It also sees the response:
 //
 //	response.status, response.bytes        ints; bytes counts the body sent to the client
+//	request.bytes                          int; the request's body as it was received
 //	response.server_ms                     int; how long the gateway waited for the endpoint, rounded up
 //	response.headers["name"]               first value; the name is case-insensitive
 //	response.trailers["name"]              likewise

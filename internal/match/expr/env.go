@@ -58,6 +58,7 @@ const (
 	varTrailers        = "response.trailers"
 	varJSON            = "response.json"
 
+	varBytesIn     = "request.bytes"    // declared with the response, like varMessagesIn
 	varMessagesIn  = "request.messages" // declared with the response: they are counted by its end
 	varMessagesOut = "response.messages"
 )
@@ -151,6 +152,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.Variable(varResponseHeaders, fieldsType),
 		cel.Variable(varTrailers, fieldsType),
 		cel.Variable(varJSON, cel.DynType),
+		cel.Variable(varBytesIn, cel.IntType),
 		cel.Variable(varMessagesIn, cel.IntType),
 		cel.Variable(varMessagesOut, cel.IntType),
 		cel.Variable(varResponsePrice, cel.IntType),
@@ -158,7 +160,8 @@ func (e *Env) withResponse() (*Env, error) {
 	if err != nil {
 		return nil, fmt.Errorf("declaring the response: %w", err)
 	}
-	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers, varServerMS)
+	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1,
+		varBytesIn, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers, varServerMS)
 	return &Env{cel: extended, dims: e.dims, names: names}, nil
 }
 

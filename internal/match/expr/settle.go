@@ -44,8 +44,13 @@ type Timed interface {
 	ServerTime() time.Duration // negative if unknown
 }
 
+// Uploaded is a Response that knows the size of its request's body. It is optional, like Trailers.
+type Uploaded interface {
+	RequestBytes() int64 // negative if unknown
+}
+
 // Needs lists what a program may read of a response, besides its status.
-type Needs struct{ Bytes, JSON, Messages, Trailers, ServerTime, Headers, Tokens bool }
+type Needs struct{ Bytes, JSON, Messages, Trailers, ServerTime, Headers, Tokens, RequestBytes bool }
 
 // Body reports whether the response's body must be parsed, and so must not be compressed.
 func (n Needs) Body() bool { return n.JSON || n.Tokens }
@@ -102,6 +107,8 @@ func (e *Env) compileOnResponse(src string, kind Kind) (s *Settle, err error) {
 		switch strings.TrimPrefix(ref.Name, ".") {
 		case varBytes:
 			s.needs.Bytes = true
+		case varBytesIn:
+			s.needs.RequestBytes = true
 		case varJSON:
 			s.needs.JSON = true
 		case varMessagesIn, varMessagesOut:
@@ -176,7 +183,7 @@ func (s *Settle) Needs() Needs { return s.needs }
 func (s *Settle) MeasuresWhole() bool {
 	n := s.needs
 	readsContent := n.Answer() || n.Messages || s.tokens || s.reads.Body
-	return (n.Bytes || n.ServerTime) && !readsContent
+	return (n.Bytes || n.RequestBytes || n.ServerTime) && !readsContent
 }
 
 // Paths returns what the expression reads of response.json; nil if nothing.
@@ -277,6 +284,12 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 		return types.Int(out.response.Status()), true
 	case varBytes:
 		return types.Int(out.response.Bytes()), true
+	case varBytesIn:
+		uploaded, ok := out.response.(Uploaded)
+		if !ok || uploaded.RequestBytes() < 0 {
+			return errNoRequestBytes, true
+		}
+		return types.Int(uploaded.RequestBytes()), true
 	case varServerMS:
 		timed, ok := out.response.(Timed)
 		if !ok || timed.ServerTime() < 0 {
@@ -315,6 +328,8 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 }
 
 var errNoMessages = types.NewErr("message counts are not available for this type of request")
+
+var errNoRequestBytes = types.NewErr("the size of the request's body is not known")
 
 var errNoServerTime = types.NewErr("the server's time is not known for this response")
 

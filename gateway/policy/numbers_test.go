@@ -98,10 +98,10 @@ policies:
 	}
 }
 
-func TestViewShowsKeptBurst(t *testing.T) {
+func TestViewOmitsBurstThatDoesNotApply(t *testing.T) {
 	view, err := json.Marshal(parse(t, fmt.Sprintf(raisesYAML, "burst: 20", "")).Policies[0].View())
 	mustDo(t, err)
-	for _, want := range []string{`"limit":8,"burst":20`, `"limit":2,"burst":2}`} {
+	for _, want := range []string{`"limit":8}`, `"limit":2,"burst":2}`} {
 		expect(t, fmt.Sprintf("%s has %s", view, want), strings.Contains(string(view), want), true)
 	}
 }

@@ -109,6 +109,9 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 	case l.Remaining < 0:
 		left = "unknown"
 	}
+	if l.Burst > 0 && l.Burst != l.Limit {
+		limit += " with burst " + withMoney(l.Burst, l.Currency)
+	}
 	if l.Overdrawn > 0 {
 		left += " (overdrawn by " + withMoney(l.Overdrawn, l.Currency) + ")"
 	}

@@ -223,9 +223,7 @@ func (p *Policy) deriveBurst(o *Override) {
 	o.Burst = o.Limit
 	o.omitsBurst = true
 	own := Numbers{Limit: o.Limit.Units, Burst: o.Limit.Units}
-	if n := own.KeepingBurst(Numbers{Limit: p.Limit.Units, Burst: p.Burst.Units}); n != own {
-		o.keptBurst = n.Burst
-	}
+	o.keepsBurst = own.KeepingBurst(Numbers{Limit: p.Limit.Units, Burst: p.Burst.Units}) != own
 }
 
 // takeFrom gives policy i the values of its parent that it does not give itself. What is its own alone, and its burst, which

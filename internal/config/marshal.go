@@ -142,8 +142,8 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
 			continue
 		}
-		if f.key == "burst" && override.keptBurst > 0 {
-			value = reflect.ValueOf(override.keptBurst)
+		if f.key == "burst" && override.keepsBurst { // It depends on the client's plan, and a number would fix it when the view is sent back.
+			continue
 		}
 		isSparse := f.sparse == "view" && !isKept
 		if isSparse && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {

@@ -235,7 +235,7 @@ func TestPressureOfTheAPIIsAsOfTheFile(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v in %s", key, err, text)
 			}
-			if diff := cmp.Diff(file, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{}), cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff(file, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Override{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{}), cmpopts.EquateEmpty()); diff != "" {
 				t.Fatalf("%s: %s in %s", key, diff, text)
 			}
 		}

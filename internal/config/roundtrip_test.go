@@ -26,7 +26,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, text)
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{}), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Override{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatalf("%s in\n%s", diff, text)
 		}
 		got.Listeners[0].defaulted = want.Listeners[0].defaulted // The text omits no key; see withFormerDefaults.

@@ -74,8 +74,8 @@ type Override struct {
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
 	Mode  string `yaml:"mode" enum:"enforce,shadow" sparse:"view" doc:"mode for these requests instead of the policy's. An override with only a mode changes no limit, and hides no other override"`
 
-	omitsBurst bool  // whether Burst is only a copy of Limit
-	keptBurst  int64 // the policy's larger burst, which views show in place of that copy, or 0
+	omitsBurst bool // whether Burst is only a copy of Limit
+	keepsBurst bool // whether the policy's larger burst applies instead, so that views omit the copy
 }
 
 // SetsLimit reports whether the override has a limit, and not only a mode.

@@ -116,6 +116,7 @@ const terms = l => [
   sentence(
     `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''} (${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''})`,
   ),
+  l.burst !== l.limit && ` The burst is ${worth(l.burst, l.currency)}.`,
   !!l.topped_up && ` This includes ${worth(l.topped_up, l.currency)} from top-ups.`,
   l.scope === 'local' && ' Each gateway counts separately.',
 ];

@@ -31,6 +31,14 @@ func from(tenant string) *call {
 	return &call{method: "POST", path: "/", fields: map[string]string{"x-tenant": tenant}}
 }
 
+// inBubble runs f on a simulated clock, from a time after the process began.
+func inBubble(t *testing.T, f func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(max(0, -mono.Now().Sub(0)) + time.Second)
+		f(t)
+	})
+}
+
 // passes returns how many of n requests pass. It keeps their seats.
 func passes(g *Registry, c *call, n int) (passed int) {
 	for range n {
@@ -47,7 +55,7 @@ func TestOverrideSetsMode(t *testing.T) {
 			"window: 1h", "algorithm: concurrency", "algorithm: quota, window: month", "window: 1h, penalty: 1m",
 			"window: 1h, action: queue, max_wait: 1s", "algorithm: fixed_window, window: 1h, action: queue, max_wait: 1s",
 		} {
-			synctest.Test(t, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
 				what := kind + ", " + modes
 				g := newRegistry(t, tenantPolicy(what))
 				began := time.Now()
@@ -70,7 +78,7 @@ func TestOverrideSetsMode(t *testing.T) {
 
 func TestOnlyEnforcedKeysWaitOrAreTagged(t *testing.T) {
 	for _, modes := range bothModes {
-		synctest.Test(t, func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
 			g := newRegistry(t, tenantPolicy("window: 3s, action: queue, max_wait: 5s, "+modes))
 			for tenant, want := range map[string]time.Duration{"other": 0, "acme": 2 * time.Second} {
 				began := time.Now()
@@ -95,7 +103,7 @@ func TestSwitchOfModeKeepsCounts(t *testing.T) {
 	const limit = `{when: 'tenant == "acme"', limit: 5}`
 	const enforce, shadow = `{when: 'tenant == "acme"', mode: enforce}, `, `{when: 'tenant == "acme"', mode: shadow}, `
 	for _, kind := range []string{"window: 1h", "window: 1h, action: queue, max_wait: 1s", "algorithm: quota, window: month"} {
-		synctest.Test(t, func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
 			file := func(mode, first string) string {
 				return tenantPolicy(fmt.Sprintf("%s, mode: %s, overrides: [%s%s]", kind, mode, first, limit))
 			}
@@ -114,7 +122,7 @@ func TestSwitchOfModeKeepsCounts(t *testing.T) {
 }
 
 func TestPenaltyCountsInItsMode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		g := newRegistry(t, tenantPolicy("window: 1s, penalty: 1h, "+bothModes[0]))
 		passes(g, from("acme"), 4)
 		passes(g, from("other"), 4)

@@ -82,7 +82,7 @@ func TestWithIsAsTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(file, api, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{})); diff != "" {
+	if diff := cmp.Diff(file, api, cmpopts.IgnoreUnexported(Config{}, Policy{}, Override{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{})); diff != "" {
 		t.Error(diff)
 	}
 	if file.Hash() != api.Hash() {
@@ -115,7 +115,7 @@ func TestWithFaults(t *testing.T) {
 	f("body:1:22: the alias *a is not supported here: replace it with its value", "{name: &a x, parent: *a}")
 	f("body:3:1: a second document starts here, but the input can contain only one policy: remove the --- line", "name: a\nlimit: 5\n---\nname: b\n")
 	f("body:1:1: name: is missing; set `name: …` (unique name; may contain letters, digits, underscores, dots and hyphens)\n"+
-		"body:1:1: limit: is missing; set `limit: …` (units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set)", "{}")
+		"body:1:1: limit: is missing; set `limit: …` (units per window, such as 1000 or 10GiB, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set)", "{}")
 	f(`body:1:2: unknown key "nmae": did you mean name?`+"\n"+`body:2:11: limit: "ten" is not a whole number: use digits only, or a percentage such as 5%`+"\n"+ //nolint:misspell // The typo is the input.
 		`body:3:17: dimensions[0]: unknown dimension "user": define it in the configuration file, as in `+"`dimensions: [{name: user, from: \"header:x-user\"}]`"+`, or use one of ip, host, path, method, route, key, user_id, api_key`,
 		"{\"nmae\": \"a\",\n \"limit\": \"ten\",\n \"dimensions\": [\"user\"]}")
@@ -244,7 +244,7 @@ func FuzzWith(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, again)
 		}
-		if diff := cmp.Diff(p, same.Policies[len(same.Policies)-1], cmpopts.IgnoreUnexported(Policy{}), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(p, same.Policies[len(same.Policies)-1], cmpopts.IgnoreUnexported(Policy{}, Override{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatalf("%s in\n%s", diff, again)
 		}
 	})

@@ -208,7 +208,7 @@ func TestCompileSettleErrors(t *testing.T) {
 	f(`[1]`, `returns list(int)`)
 	f(`5u`, `returns uint`)
 	f(`null`, `returns null`)
-	f(`response.size`, `column 9: unknown name "response.size": use one of request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, response.server_ms, tenant, user_id`)
+	f(`response.size`, `column 9: unknown name "response.size": use one of request.method, request.host, request.path, request.headers, request.json, request.query, request.bytes, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, response.server_ms, tenant, user_id`)
 	f("1 +\n  foo", `line 2, column 3: unknown name "foo"`)
 	f(`response.headers.size()`, `response.headers can only be accessed by name: use response.headers["name"]`)
 	f(`response.headers == request.headers ? 1 : 2`, `can only be accessed by name`)

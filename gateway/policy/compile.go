@@ -49,7 +49,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if fleetWide {
 				p.hasher = request.ClusterHasher(c.Cluster.Name)
 			}
-			p.penalty = compilePenalty(p.Policy, &g.Penalties)
+			p.penalty = compilePenalty(p, &g.Penalties)
 			p.keepsSentKeys = p.Algorithm == "quota" && c.OnlyKeysReach(p.Policy)
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)
@@ -138,7 +138,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	return s, nil
 }
 
-// guardClaims keeps a token with a list of values from skipping p, or an ancestor that p charges. Overrides and costs can't skip one.
+// guardClaims keeps a token with a list of values from skipping p, or an ancestor that p charges. An override's limit can't skip one.
 func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 	if p.ByDescriptor() {
 		return
@@ -148,6 +148,10 @@ func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 			dims := slices.Concat(p.needed(), charged.needed())
 			limit := request.Limit{Routes: p.Routes, Except: usageRoutes, Dims: dims, When: p.when}
 			limit.Omittable = p.omittable | charged.omittable
+			if charged.modes != nil {
+				limit.Modes = charged.modes.conditions()
+				limit.IsInShadow = charged.inShadowFor
+			}
 			rules.GuardClaims(limit)
 		}
 	}
@@ -214,8 +218,9 @@ func (s *Set) isConfiguredFor(p *policy, route string) bool {
 	return p.covers(route) && (len(p.Routes) > 0 || !s.showsUsage[route])
 }
 
+// compilePolicy compiles c and keeps it, without the overrides that set only a mode.
 func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error) {
-	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow", seats: c.Algorithm == "concurrency",
+	p = &policy{Policy: c, off: c.Mode == "off", shadow: c.Mode == "shadow" && !c.HasBothModes(), seats: c.Algorithm == "concurrency",
 		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher, item: policyItem(c.Name)}
 	p.tag = c.Action == "tag" && !p.shadow
 	p.soft = p.tag || p.shadow
@@ -267,6 +272,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		used = append(used, p.settle.Uses()...)
 	}
 	p.readsTokens = p.cost.ReadsTokens() || p.settle.ReadsTokens()
+	p.settlesBatches = p.settle != nil && p.settle.MeasuresWhole() && rules.FromBody(p.settle.Uses()...) == 0
 	p.readsPrice = p.cost.ReadsPrice() || p.settle.ReadsPrice()
 	if c.ResetWhen != "" {
 		if p.resetWhen, err = rules.Env.CompileResponseCondition(c.ResetWhen); err != nil {
@@ -275,6 +281,10 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.reads = append(p.reads, p.resetWhen.Reads())
 		used = append(used, p.resetWhen.Uses()...)
 	}
+	if p.modes, err = compileModes(c, rules); err != nil {
+		return nil, err
+	}
+	c.Overrides = c.LimitOverrides()
 	seen := map[string]int{}
 	for i, o := range c.Overrides {
 		when, err := rules.Env.Compile(o.When, expr.Bool)
@@ -289,7 +299,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 
 	// The conditions come last, because a request that decides them otherwise doesn't need what they read.
 	p.charging = expr.PartsOf(used, p.reads...)
-	for _, when := range append([]*expr.Program{p.when}, p.conditions...) {
+	for _, when := range slices.Concat([]*expr.Program{p.when}, p.conditions, p.modes.conditions()) {
 		if when != nil {
 			p.reads = append(p.reads, when.Reads())
 			used = append(used, when.Uses()...)
@@ -338,7 +348,12 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 	if base != nil {
 		parent = base.declared
 	}
-	n := p.Numbers(row-1, parent)
+	written := p.Numbers(row-1, parent)
+	replaces := p.replacedBy(row, base)
+	n := written
+	for _, replaced := range replaces {
+		n = n.KeepingBurst(replaced.declared)
+	}
 	algorithm, ok := limiter.AlgorithmOf(p.Algorithm)
 	if !ok {
 		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
@@ -360,9 +375,11 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		}
 	}
 	v = &variant{Numbers: n, policy: p, row: row, base: base, spec: spec}
+	v.written = written
+	v.replaces = replaces
 	v.listed = v
 	v.declared = n
-	v.soft = p.soft
+	v.setMode(p.shadowByDefault())
 	if n.Limit < 0 {
 		v.setNumbers(n)
 	}
@@ -372,6 +389,23 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 	v.describe()
 	p.variants = append(p.variants, v)
 	return v, nil
+}
+
+// replacedBy returns the variants whose burst an override may keep. If only the policy's own limit is a share, the override has one
+// variant for all of the parent's overrides, so it replaces several.
+func (p *policy) replacedBy(row int, base *variant) []*variant {
+	if row == 0 || !p.Overrides[row-1].OmitsBurst() {
+		return nil
+	}
+	if !p.Relative(-1) {
+		return p.table[:1:1]
+	}
+	own := p.table[:p.columns:p.columns]
+	if base == nil {
+		return own
+	}
+	column := slices.Index(p.parent.table, base)
+	return own[column : column+1]
 }
 
 // locations caches time zones. With a new pointer each time, every reload would look like a change.

@@ -44,11 +44,12 @@ func (b *Bill) noteRefusals(r *request.Request, ds []limiter.Decision, refused i
 	}
 	for i := range b.uses {
 		u := &b.uses[i]
-		if i == refused || ds[i].OK || !u.inShadow() || u.v.exempt || u.p.Action == "tag" {
+		wouldRefuse := u.inShadow() && !ds[i].OK && !u.v.exempt && u.p.Action != "tag"
+		if !wouldRefuse || u.objected {
 			continue
 		}
 		flags := shadowRefusal
-		if u.p.penalty.holds(u.key, b.decided) {
+		if u.isPenalized(b.decided) {
 			flags |= penaltyRefusal
 		}
 		b.set.recordRefusal(r, u, flags)
@@ -64,6 +65,22 @@ func (b *Bill) noteRefusal(r *request.Request, at int) {
 		flags = outageRefusal
 	}
 	b.set.recordRefusal(r, &b.uses[at], flags)
+}
+
+// noteShadowBadRequest records that p, which is in shadow mode for r, would have answered r with 400, 413 or 415 if it were
+// enforced. It is called once for a request and a policy, before the request is charged. r may lack p's dimensions.
+func (s *Set) noteShadowBadRequest(r *request.Request, p *policy) {
+	p.cellIn(true).Refused()
+	u := use{p: p, v: s.variantFor(p.table[0], s.entitlementOf(r.Caller.Plan, r.Caller.Customer), r.Start)}
+	u.key.Lo = maphash.String(policySeed, offenderName(r, p))
+	s.recordRefusal(r, &u, shadowRefusal|badRequestRefusal)
+}
+
+// markObjections keeps the policies from counting r again that have counted it as a bad request.
+func (b *Bill) markObjections(r *request.Request) {
+	for i := range b.uses {
+		b.uses[i].objected = b.uses[i].inShadow() && slices.Contains(r.ShadowRefusals, b.uses[i].p.Name)
+	}
 }
 
 // recordRefusal counts a refusal. It allocates only for a subject's first one in a minute.

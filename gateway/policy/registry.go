@@ -203,6 +203,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	g.Penalties.SetMaxBytes(penaltyBytes(s.conf))
 
 	g.Owners.SetMaxWait(s.conf.Cluster.MaxWait)
+	g.installModes(s)
 	g.installCounts(s)
 	g.installTapes(s)
 

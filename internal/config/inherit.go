@@ -213,9 +213,17 @@ func (b *policySet) take(i int) {
 	}
 	for j := range p.Overrides {
 		if o := &p.Overrides[j]; o.Burst == (Amount{}) {
-			o.Burst = o.Limit
+			p.deriveBurst(o)
 		}
 	}
+}
+
+// deriveBurst fills in the burst of an override that names none.
+func (p *Policy) deriveBurst(o *Override) {
+	o.Burst = o.Limit
+	o.omitsBurst = true
+	own := Numbers{Limit: o.Limit.Units, Burst: o.Limit.Units}
+	o.keepsBurst = own.KeepingBurst(Numbers{Limit: p.Limit.Units, Burst: p.Burst.Units}) != own
 }
 
 // takeFrom gives policy i the values of its parent that it does not give itself. What is its own alone, and its burst, which

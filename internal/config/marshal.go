@@ -127,6 +127,7 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 	o := make(object, 0, len(l.fields))
 	respond, isRespond := v.Interface().(Respond)
 	policy, _ := v.Interface().(Policy)
+	override, _ := v.Interface().(Override)
 	for i := range l.fields {
 		f := &l.fields[i]
 		value := v.Field(f.index)
@@ -139,6 +140,9 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 			continue
 		}
 		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
+			continue
+		}
+		if f.key == "burst" && override.keepsBurst { // It depends on the client's plan, and a number would fix it when the view is sent back.
 			continue
 		}
 		isSparse := f.sparse == "view" && !isKept

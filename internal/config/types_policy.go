@@ -16,7 +16,7 @@ type Policy struct {
 	Name        string     `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Dimensions  []string   `yaml:"dimensions" doc:"dimensions that make up the rate limit key. Each distinct combination of values gets its own bucket; if empty, all requests share one bucket"`
 	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"limiting algorithm. token_bucket allows a burst, then a steady rate. leaky_bucket smooths traffic only with 'action: queue', which spaces requests evenly; otherwise it acts like token_bucket. sliding_window prevents bursts at window boundaries, and supports limits up to 1000000000. fixed_window is the cheapest, but can allow twice the limit around a window boundary. 'concurrency' limits requests in flight. 'adaptive' is a token bucket whose rate adjusts to pool load. 'quota' counts usage per calendar period"`
-	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set"`
+	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, such as 1000 or 10GiB, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set"`
 	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"period that the limit applies to: a duration or, for a quota, hour, day, week, month, year or never. Ignored by the concurrency algorithm"`
 	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. Applies to token_bucket, leaky_bucket and adaptive"`
 	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"where the limit is enforced. With 'local', each gateway keeps its own counters. With 'cluster', gateways share one exact limit without a database. With 'strict', they share it through Redis, which every request calls. If it is omitted, the parent's scope or default_scope applies"`
@@ -25,7 +25,7 @@ type Policy struct {
 	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
 	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"enforcement mode; 'shadow' counts and reports requests but never rejects them"`
 	Parent      string     `yaml:"parent" doc:"parent policy; a request is charged to both policies or to neither. Omitted keys are inherited, except for 'overrides' and 'burst' (which defaults to 'limit')"`
-	Overrides   []Override `yaml:"overrides" doc:"different limits for some requests; the first match wins. Not inherited"`
+	Overrides   []Override `yaml:"overrides" doc:"a different limit or mode for some requests; the first match that sets each one wins. Not inherited"`
 	SharedCount bool       `yaml:"shared_count" sparse:"view" doc:"if true, each key has one usage counter across all overrides, so usage carries over when a client's plan changes. Applies to quota, concurrency, and fixed or sliding windows of a minute or more"`
 	Granularity int        `yaml:"granularity" default:"60" min:"1" max:"1000" doc:"number of sub-windows in a sliding window; higher values are more accurate but use more memory per bucket"`
 	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority of requests under this policy"`
@@ -66,13 +66,23 @@ type Policy struct {
 	warnings *WarningCache // set for a policy from the API, because finding its warnings parses its expressions
 }
 
-// Override is a different limit for requests that meet When.
+// Override is a different limit or mode for requests that meet When.
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL condition that selects the requests to override"`
-	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
-	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'"`
+	Limit Amount `yaml:"limit" required:"unless mode" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
+	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. An override that doesn't lower a client's limit also keeps its larger burst"`
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
+	Mode  string `yaml:"mode" enum:"enforce,shadow" sparse:"view" doc:"mode for these requests instead of the policy's. An override with only a mode changes no limit, and hides no other override"`
+
+	omitsBurst bool // whether Burst is only a copy of Limit
+	keepsBurst bool // whether the policy's larger burst applies instead, so that views omit the copy
 }
+
+// SetsLimit reports whether the override has a limit, and not only a mode.
+func (o *Override) SetsLimit() bool { return o.Limit != Amount{} }
+
+// OmitsBurst reports whether the algorithm has a burst, and the override names none.
+func (o *Override) OmitsBurst() bool { return o.omitsBurst }
 
 // Penalty says how long a key is refused after it has exceeded its limit.
 type Penalty struct {
@@ -85,6 +95,15 @@ func (p *Penalty) Longest() time.Duration { return max(p.For, p.Max) }
 
 // Numbers are a limit and a burst in units. Both are Unlimited or ZeroLimit if the limit is.
 type Numbers struct{ Limit, Burst int64 }
+
+// KeepingBurst returns n, which names no burst, as it applies to a client that would otherwise have the numbers without.
+// Unless n lowers the limit, the client keeps a larger burst.
+func (n Numbers) KeepingBurst(without Numbers) Numbers {
+	if without.Limit > 0 && n.Limit >= without.Limit {
+		n.Burst = max(n.Burst, without.Burst)
+	}
+	return n
+}
 
 // Numbers returns the limit and burst under an override (-1 for none), with shares resolved against parent. Shares round down, to at
 // least 1. An omitted burst follows the limit. For algorithms without a burst, Burst equals Limit.
@@ -117,6 +136,19 @@ func (p *Policy) Counts() bool {
 		return p.Window.Every >= time.Minute || p.Distinct != ""
 	}
 	return false
+}
+
+// HasBothModes reports whether overrides make the policy enforced for some requests, and in shadow mode for others.
+func (p *Policy) HasBothModes() bool {
+	return p.Mode != "off" && slices.ContainsFunc(p.Overrides, func(o Override) bool { return o.Mode != "" && o.Mode != p.Mode })
+}
+
+// MayEnforce reports whether the policy is enforced for some requests.
+func (p *Policy) MayEnforce() bool { return p.Mode == "enforce" || p.HasBothModes() }
+
+// LimitOverrides returns a copy of the overrides that set a limit.
+func (p *Policy) LimitOverrides() []Override {
+	return slices.DeleteFunc(slices.Clone(p.Overrides), func(o Override) bool { return !o.SetsLimit() })
 }
 
 // Needs returns the dimensions that a request must have for the policy to apply.

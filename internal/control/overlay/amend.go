@@ -6,14 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"weir/internal/config"
 	"weir/internal/control/seal"
 )
 
 // PolicyChange sets some keys of a stored policy. Those that it leaves out stay as they were written.
 type PolicyChange struct {
-	Limit  *int64 `json:"limit,omitempty" doc:"The new limit, in units. Omit it to keep the current limit."`
-	Burst  *int64 `json:"burst,omitempty" doc:"The new burst size, in units. Omit it to keep the current size."`
-	Exempt string `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
+	Limit  *config.Units `json:"limit,omitempty" doc:"The new limit, in units or as a size such as 10GiB. Omit it to keep the current limit."`
+	Burst  *config.Units `json:"burst,omitempty" doc:"The new burst size, in units or as a size. Omit it to keep the current size."`
+	Exempt string        `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
 }
 
 // SwitchChange sets some keys of a switch. Those that it leaves out stay as they are.
@@ -37,12 +38,12 @@ func (d *Draft) AmendPolicy(name string, change PolicyChange) error {
 	})
 }
 
-// withExemption puts an exemption before a policy's overrides, because the first match wins. It replaces one of the same condition.
+// withExemption puts an exemption before a policy's overrides, because the first match wins. It replaces a limit of the same condition.
 func withExemption(overrides any, when string) []any {
 	others, _ := overrides.([]any)
 	others = slices.DeleteFunc(others, func(o any) bool {
 		keys, _ := o.(map[string]any)
-		return keys["when"] == when
+		return keys["when"] == when && keys["limit"] != nil
 	})
 	return slices.Insert(others, 0, any(map[string]any{"when": when, "limit": "unlimited"}))
 }

@@ -1,3 +1,0 @@
-package policy
-
-func (u *use) inShadow() bool { return u.p.shadow }

@@ -32,7 +32,7 @@ func provideGatewayAPI() error {
 	}
 	for _, args := range [][]string{
 		{"build", "-o", binaryOf("weir-controller"), "."},
-		{"build", "-o", binaryOf("echo-basic"), "sigs.k8s.io/gateway-api/conformance/echo-basic"},
+		{"build", "-o", binaryOf("echo-basic"), "sigs.k8s.io/gateway-api-conformance-images/echo-basic"},
 		{"test", "-c", "-vet=off", "-tags=conformance", "-o", binaryOf("conformance"), "./conformance"},
 	} {
 		if _, err := run(append([]string{"go", "-C", controllerModule}, args...)...); err != nil {
@@ -59,7 +59,7 @@ func needGatewayAPI(t *testing.T) {
 	must(t, crdsAreInstalled())
 }
 
-// The suite's test of retries needs the experimental CRDs.
+// The tests of sessionPersistence need the experimental CRDs.
 var crdsAreInstalled = sync.OnceValue(func() error {
 	return runAll(
 		"kubectl apply --server-side --kustomize "+filepath.Join(gatewayCRDs(), "experimental"),

@@ -108,7 +108,7 @@ spec:
 		awaitOutput(t, visit(secureURL, host), "from second")
 	})
 	traffic.during(t, "a route that is mended and then detached", func() {
-		broken := toApp + "}, {" + toApp + ", sessionPersistence: {type: Header, sessionName: s}, matches: [{path: {value: /session}}]"
+		broken := toApp + "}, {" + toApp + ", sessionPersistence: {type: Header, header: {name: s}}, matches: [{path: {value: /session}}]"
 		apply(t, g.route(team, "mended", broken))
 		awaitOutput(t, status("httproute/mended"), "PartiallyInvalid")
 		g.kubectl("patch", "httproute/mended", "--subresource=status", "--type=json", `--patch=[{"op": "add", "path": "/status/parents/-",

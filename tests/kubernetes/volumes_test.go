@@ -40,8 +40,7 @@ func (r *podRunner) containerSpec() (s containerSpec, err error) {
 // program returns what stands in for a container's image.
 func (c container) program() (binary string, args []string) {
 	switch {
-	// The conformance suite's CoreDNS would forward to public resolvers. No test for HTTP or gRPC calls it.
-	case strings.Contains(c.Image, "/echo-basic:"), strings.Contains(c.Image, "/coredns:"):
+	case strings.Contains(c.Image, "/echo-basic:"):
 		return binaryOf("echo-basic"), nil
 	case len(c.Command) > 0:
 		return binaryOf(c.Command[0]), c.Args

@@ -30,6 +30,8 @@ func DecodeRoute(u *unstructured.Unstructured) (Route, error) {
 	if u.GetKind() == kindGRPCRoute {
 		r.Object = &gatewayv1.GRPCRoute{}
 	}
+	u = u.DeepCopy() // The original belongs to the cache.
+	renameSessionFields(u)
 	err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, r.Object, true)
 	strict, hasUnknown := runtime.AsStrictDecodingError(err)
 	if !hasUnknown {
@@ -216,7 +218,7 @@ func (r *route) addRule(section string) *rule {
 	for _, earlier := range r.rules {
 		isTaken = isTaken || earlier.name == next.name
 	}
-	// The standard CRDs don't require the names of rules to be unique.
+	// The standard CRDs before 1.7 don't require the names of rules to be unique.
 	if section == "" || isTaken {
 		next.name = names.InWeir(append(parts, fmt.Sprint("Rule", len(r.rules)))...)
 		next.label = fmt.Sprintf("rules[%d]", len(r.rules))

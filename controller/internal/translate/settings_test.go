@@ -236,8 +236,28 @@ func TestBalancingAndAffinity(t *testing.T) {
 	pool := s.config.Pools[0]
 	s.is("ring_hash ip true", pool.Balance, pool.HashOn, pool.AffinityCookie != nil)
 
-	s = serve(t, "HTTPRoute: sessionPersistence: {sessionName: s, absoluteTimeout: 2h, cookieConfig: {lifetimeType: Permanent}}",
+	s = serve(t, "HTTPRoute: sessionPersistence: {absoluteTimeout: 2h, cookie: {name: s, path: /, lifetimeType: Permanent}}",
 		"Service: affinity_cookie: {same_site: none}")
 	s.is("{s 2h0m0s none}", *s.config.Pools[0].AffinityCookie)
-	serve(t, "HTTPRoute: sessionPersistence: {sessionName: a b}").says(kindHTTPRoute, "not a valid cookie name")
+	s.says(kindHTTPRoute, "")
+	serve(t, "HTTPRoute: sessionPersistence: {cookie: {name: a b}}").says(kindHTTPRoute, "not a valid cookie name")
+	serve(t, "HTTPRoute: sessionPersistence: {cookie: {path: /cart}}").says(kindHTTPRoute, "ignores cookie.path")
+}
+
+func TestSessionFieldsOfOlderCRDs(t *testing.T) {
+	for _, kind := range []string{kindHTTPRoute, kindGRPCRoute} {
+		for fields, want := range map[string]string{
+			"sessionName: s": "{s 0s lax}",
+			"sessionName: s, absoluteTimeout: 2h, cookieConfig: {lifetimeType: Permanent}": "{s 2h0m0s lax}",
+		} {
+			s := serve(t, kind+": sessionPersistence: {"+fields+"}")
+			s.says(kind, "")
+			s.is("&"+want, s.config.Pools[0].AffinityCookie)
+		}
+	}
+}
+
+func TestZeroRetriesMeanOneAttempt(t *testing.T) {
+	s := serve(t, "HTTPRoute: retry: {attempts: 0, codes: [500]}")
+	s.is("1", *s.Retry.Attempts)
 }

@@ -129,7 +129,7 @@ spec:
   hostnames: [sticky.test]
   rules:
     - backendRefs: [{name: sessions, port: 80}]
-      sessionPersistence: {type: Cookie, sessionName: s}
+      sessionPersistence: {type: Cookie, cookie: {name: s}}
     - backendRefs: [{name: carts, port: 80}]
       matches: [{path: {value: /cart}}]
 ---

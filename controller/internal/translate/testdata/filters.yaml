@@ -54,7 +54,7 @@ spec:
         - {name: canary, port: 80, weight: 0}
         - {name: canary, port: 80, weight: 15, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: A, value: b}]}}]}
     - {name: weights, backendRefs: [{name: orders, port: 80, weight: 0}]}
-    - {name: session, backendRefs: *orders, sessionPersistence: {sessionName: s}}
+    - {name: session, backendRefs: *orders, sessionPersistence: {cookie: {name: s}}}
 ---
 {kind: Service, metadata: {namespace: shop, name: orders}, spec: {ports: [{name: http, port: 80}]}}
 ---

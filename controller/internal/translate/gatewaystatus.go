@@ -143,7 +143,7 @@ func (t *translation) listenerStatus(g *gateway, l *listener, before []metav1.Co
 		conditions = append(conditions, notice.condition(string(gatewayv1.ListenerConditionOverlappingTLSConfig), metav1.ConditionTrue))
 	}
 
-	status := gatewayv1.ListenerStatus{Name: l.Name, Conditions: t.stamp(l.owner, before, conditions...)}
+	status := gatewayv1.ListenerStatus{Name: l.Name, Conditions: withForeign(t.stamp(l.owner, before, conditions...), before)}
 	for _, kind := range l.kinds {
 		group := new(gatewayv1.Group(gatewayv1.GroupName))
 		status.SupportedKinds = append(status.SupportedKinds, gatewayv1.RouteGroupKind{Group: group, Kind: gatewayv1.Kind(kind)})

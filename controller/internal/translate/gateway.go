@@ -117,6 +117,11 @@ func (g *gateway) readAddresses() *problem {
 		if kind := ptr.Deref(address.Type, gatewayv1.IPAddressType); kind != gatewayv1.IPAddressType {
 			return problemf(gatewayv1.GatewayReasonUnsupportedAddress, "addresses of the type %s are not supported: use IPAddress", kind)
 		}
+		// Ignoring it could give a public address to a Gateway that asks for a private one.
+		if address.Routability != gatewayv1.GatewayAddressRoutabilityDefault {
+			return problemf(gatewayv1.GatewayReasonUnsupportedAddress,
+				"routability is not supported: remove it, and set service.type in the Gateway's parameters")
+		}
 		if g.fleet.Address == "" {
 			g.fleet.Address = address.Value
 		}

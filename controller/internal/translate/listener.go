@@ -23,8 +23,8 @@ type listener struct {
 	bindings     []*binding
 	policies     []*policy // its own Policies, and then the Gateway's
 
-	// ownsHost is set if the listener has won its port and host name. It keeps them while its certificate is broken, so that
-	// its requests never reach another listener's routes.
+	// ownsHost is set if the listener has won its port and host name. It keeps them if it has filters or a broken
+	// certificate, so that its requests never reach another listener's routes.
 	ownsHost     bool
 	isConflicted bool
 	refusal      *problem // It says why the listener is not accepted.
@@ -50,6 +50,10 @@ func (x *index) resolveListeners(g *gateway) {
 		l.isConflicted = l.refusal != nil
 		l.refusal = cmp.Or(l.refusal, l.unsupported())
 		l.ownsHost = l.refusal == nil
+		// A filter may be a guard, so the listener must not serve without it.
+		if l.ownsHost && l.Filters != nil && len(l.Filters.Requests) > 0 {
+			l.refusal = problemf(gatewayv1.ListenerReasonUnsupportedValue, "filters on a listener are not supported: use a Policy")
+		}
 		if l.isHTTPS() {
 			x.resolveCertificates(l)
 			x.resolveClientAuth(g, l)

@@ -20,8 +20,8 @@ var suiteFlags = flag.String("suite-flags", "", "further flags for the conforman
 const (
 	conformanceReport = "../../bin/gateway-api-report.yaml"
 
-	// The suite has 58 extended tests for HTTP. docs/gateway-api.md says why weir leaves out HTTPRouteCORS.
-	leastExtendedHTTP = 57
+	// The suite has 64 extended tests for HTTP. docs/gateway-api.md names the three that weir leaves out.
+	leastExtendedHTTP = 61
 )
 
 type conformanceResults struct {

@@ -237,8 +237,9 @@ spec:
                         values are more accurate but use more memory per bucket
                       x-kubernetes-int-or-string: true
                     limit:
-                      description: units per window, or a percentage of the parent's
-                        limit, such as 5%; defaults to 100% if 'parent' is set
+                      description: units per window, such as 1000 or 10GiB, or a percentage
+                        of the parent's limit, such as 5%; defaults to 100% if 'parent'
+                        is set
                       x-kubernetes-int-or-string: true
                     max_wait:
                       description: how long a request can wait, which is required
@@ -292,19 +293,29 @@ spec:
                       - fair
                       type: string
                     overrides:
-                      description: different limits for some requests; the first match
-                        wins. Not inherited
+                      description: a different limit or mode for some requests; the
+                        first match that sets each one wins. Not inherited
                       items:
                         properties:
                           burst:
                             description: bucket size, in units or as a percentage
-                              of the parent policy's burst; defaults to 'limit'
+                              of the parent policy's burst; defaults to 'limit'. An
+                              override that doesn't lower a client's limit also keeps
+                              its larger burst
                             x-kubernetes-int-or-string: true
                           limit:
                             description: units per window, or a percentage of the
                               parent's limit. 'unlimited' exempts the request, and
                               0 refuses it
                             x-kubernetes-int-or-string: true
+                          mode:
+                            description: mode for these requests instead of the policy's.
+                              An override with only a mode changes no limit, and hides
+                              no other override
+                            enum:
+                            - enforce
+                            - shadow
+                            type: string
                           name:
                             description: name that preserves the override's buckets
                               when you edit its condition. Must be unique in the policy;
@@ -316,7 +327,6 @@ spec:
                             x-kubernetes-int-or-string: true
                         required:
                         - when
-                        - limit
                         type: object
                       type: array
                     parent:

@@ -23,6 +23,9 @@ type reserve struct {
 	periodEnd mono.Time // valid while size is above 0
 	lowerAt   mono.Time // when a lower band last got a permit
 	stalledAt mono.Time // when the last stall ended
+	isNew     bool      // whether it rests on a single stall, which may have been a pause of the server
+	grants    int       // permits that lower bands have got since it last grew
+	firmUntil mono.Time // end of the time in which a further stall is not taken for a pause
 	inUse     int       // permits in use in the fleet; only a Dispatcher sets it
 }
 
@@ -93,7 +96,9 @@ func (g *Gate) growReserveLocked(size int32) {
 	if r.size.Load() == 0 {
 		r.needed = 0
 		r.periodEnd = g.now.Add(reservePeriod)
+		r.isNew = g.now >= r.firmUntil
 	}
+	r.grants = 0
 	size = min(size, int32(limit/2))
 	r.needed = max(r.needed, size)
 	r.stalledAt = g.now
@@ -123,10 +128,18 @@ func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	}
 	if g.now.Sub(r.lowerAt) >= stall {
 		r.stalledAt = g.now
+		r.isNew = r.isNew && r.grants == 0
 	}
 	r.lowerAt = g.now
+	r.grants++
 	if g.now.Sub(r.stalledAt) >= stallFree {
 		r.size.Store(0)
+	}
+
+	// Long requests don't turn all permits over twice without another stall. After a pause, the backlog needs every permit.
+	if _, limit := g.usageLocked(); r.isNew && r.grants >= 2*limit {
+		r.size.Store(0)
+		r.firmUntil = g.now.Add(reservePeriod)
 	}
 }
 

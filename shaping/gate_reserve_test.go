@@ -136,6 +136,34 @@ func TestReserveEndsWhenLowerRequestsAreShort(t *testing.T) {
 	}
 }
 
+func TestReserveEndsAtOnceAfterAPause(t *testing.T) {
+	g := fullOfExports(t, 4)
+	stall := func() {
+		w := g.wait(Critical, time.Minute)
+		g.endAfter(2 * time.Second)
+		<-w.answer
+		seat := g.seatOf(w)
+		seat.Leave(Success, 0, g.now)
+	}
+	turnOver := func() {
+		for range 8 {
+			g.fill()
+			next := g.wait(Low, time.Second)
+			g.endAfter(50 * time.Millisecond)
+			g.lower = append(g.lower, g.seatOf(next))
+		}
+	}
+	stall()
+	g.wantLower(3)
+	turnOver()
+	g.wantLower(4)
+
+	// Quick requests between long ones must not end it again and again.
+	stall()
+	turnOver()
+	g.wantLower(3)
+}
+
 func TestCriticalRequestOutwaitsLongOnes(t *testing.T) {
 	g := fullOfExports(t, 2)
 	critical := g.wait(Critical, 30*time.Second)

@@ -142,3 +142,6 @@ const (
 	OfPool              // several of the request's pool: all requests get the short wait
 	OfClient            // only the request's own client: all its requests get the short wait
 )
+
+// isNarrow reports whether a call is made for one client or one page that is giving up. Losing it shows no overload.
+func (i Impatience) isNarrow() bool { return i == OfPath || i == OfClient }

@@ -237,6 +237,9 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	}
 	if r != OK {
 		g.refused[r][a.Band]++
+		if a.Impatience.isNarrow() {
+			g.strays++
+		}
 		g.missLocked(a.Band)
 		g.noteRefusalLocked(a.ClientID, wait, now)
 		g.restLocked()
@@ -248,6 +251,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	g.pushLocked(q, a.Class, wait, victim)
 	q.origin = a.Origin
 	q.client = a.ClientID
+	q.impatience = a.Impatience
 	q.shortDeadline = now.Add(short)
 	if victim != nil {
 		victim.answer <- Displaced
@@ -323,7 +327,8 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 	}
 	g.lease.departLocked(w)
 	g.refused[r][w.band]++
-	if r == Gone && !g.standsLocked(g.now) {
+	isStrayDeparture := r == Gone && (g.hasLongWaitLocked(w.client) || !g.standsLocked(g.now))
+	if isStrayDeparture || w.impatience.isNarrow() {
 		g.strays++
 	}
 	g.missLocked(w.band)

@@ -17,7 +17,7 @@ type GateStats struct {
 	Flows     int                     // waiting flows, counted once per band
 	Waited    uint64                  // seats given after a wait
 	Refused   [Refusals][Bands]uint64 // by reason and band; none under OK
-	Strays    uint64                  // those refused as Gone while the queue did not stand
+	Strays    uint64                  // refusals that show no overload: stray departures, and calls for one impatient client or page
 	Delay     time.Duration           // see Gate.Delay
 }
 

@@ -243,16 +243,29 @@ func TestTheShortWaitNeedsAQueueThatStands(t *testing.T) {
 	})
 }
 
-func TestOnlyDeparturesFromABurstAreStrays(t *testing.T) {
+func TestOnlyFewDeparturesAndThoseFromABurstAreStrays(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
-		g.giveUpInTurn(1, time.Second)
+		g.giveUpInTurn(minOccasions, time.Second)
+		g.giveUpInTurn(1, occasion)
 		g.seat.Leave(Ignore, 0, g.clock())
 		g.seat, _ = g.TryEnter()
 		g.giveUpInTurn(2, time.Second)
-		if s := g.Stats(); s.Of(Gone) != 3 || s.Strays != 2 {
-			t.Errorf("%d of %d departures are strays, want 2 of 3", s.Strays, s.Of(Gone))
+		if s := g.Stats(); s.Of(Gone) != minOccasions+3 || s.Strays != minOccasions+2 {
+			t.Errorf("%d of %d departures are strays, want all but the one under the short wait", s.Strays, s.Of(Gone))
 		}
 	})
+}
+
+func TestCallsForOneImpatientClientAreStrays(t *testing.T) {
+	for impatience, want := range map[Impatience]uint64{OfPath: 1, OfClient: 1, OfPool: 0} {
+		withFullGate(t, longWait, func(g *fullGate) {
+			g.ask(1, Ask{Due: mono.Never, Impatience: impatience}, QueueTimeout, shortWait)
+			time.Sleep(time.Second)
+			if got := g.Stats().Strays; got != want {
+				t.Errorf("with impatience %d: got %d strays, want %d", impatience, got, want)
+			}
+		})
+	}
 }
 
 func TestAReservedPermitIsNotFree(t *testing.T) {

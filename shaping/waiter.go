@@ -31,9 +31,10 @@ type waiter struct {
 	shortDeadline mono.Time // end of its wait while the queue has the short wait
 	extended      bool      // whether it has outlasted shortDeadline
 	client        uint64    // see Ask.ClientID
-	origin        any       // see Ask.Origin
-	request       uint64    // see Ask.Request
-	begun         bool      // see Ask.Begun
+	impatience    Impatience
+	origin        any    // see Ask.Origin
+	request       uint64 // see Ask.Request
+	begun         bool   // see Ask.Begun
 	grantFacts
 
 	answer chan Refusal // 1 slot; sent to under the mutex, once for every wait

@@ -123,7 +123,7 @@ type QueueView struct {
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 
 	ShedTotal map[string]uint64 `json:"-"` // requests shed for any reason, by priority
-	Strays    uint64            `json:"-"` // clients that have left a queue that did not stand
+	Strays    uint64            `json:"-"` // see shaping.GateStats
 	Crowd     CrowdView         `json:"-"`
 }
 

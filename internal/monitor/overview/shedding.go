@@ -28,7 +28,7 @@ func sheddingOf(p *pool.View, shed meter, now time.Time) shedding {
 // byQueue stands for the priority in the count of the requests that a pool's queue has refused.
 const byQueue = ""
 
-// queueRefusals leaves out the clients that have left during a burst, because they show no overload.
+// queueRefusals leaves out the refusals that show no overload, such as clients that have left during a burst.
 func queueRefusals(p *pool.View) (sum uint64) {
 	for _, byPriority := range p.Queue.Refused {
 		for _, n := range byPriority {

@@ -41,7 +41,7 @@ const (
 
 	// The fleet suite runs these seeds of this test, and the long suite the first 30.
 	protectionTest  = `^TestProtectionAgainstNone$`
-	protectionSeeds = "1 2 3"
+	protectionSeeds = "1 3 4 6 8 11" // one for each nuisance
 )
 
 // longPackages hold nothing but long simulations.

@@ -313,7 +313,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 
 // schedules reports whether the policy's limiter queues requests itself, by telling each when its turn is.
 func (p *policy) schedules() bool {
-	return p.Action == "queue" && !p.shadow && (p.Algorithm == "token_bucket" || p.Algorithm == "leaky_bucket" || p.Algorithm == "adaptive")
+	return p.Action == "queue" && (p.Algorithm == "token_bucket" || p.Algorithm == "leaky_bucket" || p.Algorithm == "adaptive")
 }
 
 // compileTable fills p.table. A row with absolute numbers has the same variant in every column.

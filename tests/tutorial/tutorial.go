@@ -76,7 +76,7 @@ func Session(t testing.TB, bash func(script string)) func(Step) {
 		t.Helper()
 		bash(fmt.Sprintf(`set -aeo pipefail; trap 'cat %[1]s >&3' EXIT; exec 3>&1 >%[1]s 2>&1; . %[2]s
 			{ %[3]s
-			} 3>&-; export -p >%[2]s`, output, variables, s.Command))
+			} 3>&-; { export -p; declare -f; } >%[2]s`, output, variables, s.Command))
 		text, err := os.ReadFile(output)
 		if err != nil {
 			t.Fatal(err)

@@ -27,7 +27,8 @@ func (f *Format) Advice(field Field) string {
 	case f.joined[field] != "":
 		return fmt.Sprintf("the value is part of %s, which can't be split: add a space between the variables in the log format", f.joined[field])
 	case server == "weir":
-		return `record the log while a policy uses that dimension, for example in shadow mode: weir then logs the value under "dimensions"`
+		return `record the log while a policy uses that dimension, for example in shadow mode: weir then logs the value under "dimensions". ` +
+			"If telemetry.access_log.fields logs it, pass " + mapping
 	case server == "haproxy" && (kind == "header" || field == Host):
 		return fmt.Sprintf(`add "capture request header %s len 128" to the frontend, and pass --map %s=capture1 if it is the first capture`, cmp.Or(name, kind), field)
 	case server == "envoy" && kind == "header":

@@ -97,9 +97,14 @@ func (s *Set) recordRefusal(r *request.Request, u *use, flags refusalFlags) {
 	if name := r.Caller.CustomerName(); name != "" {
 		fingerprint ^= maphash.String(policySeed, name)
 	}
-	if !store.Repeat(fingerprint) {
-		store.Add(fingerprint, s.describeRefusal(cmp.Or(u.call, r), u, flags, limit))
+	if store.Repeat(fingerprint) {
+		return
 	}
+	var adapted int64
+	if limit != u.v.Limit {
+		adapted = limit
+	}
+	store.Add(fingerprint, s.describeRefusal(cmp.Or(u.call, r), u, flags, limit), adapted)
 }
 
 // appliedLimit returns v's limit, which an adaptive policy may have changed.
@@ -125,9 +130,6 @@ func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, li
 		Burst:    v.Burst,
 		Window:   p.window,
 		Currency: chargedQuote(p.Policy, r).Currency(),
-	}
-	if limit != v.Limit {
-		subject.Adapted = limit
 	}
 	switch {
 	case flags&badRequestRefusal != 0:

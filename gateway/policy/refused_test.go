@@ -151,3 +151,14 @@ func TestRepeatedRefusalAllocatesNothing(t *testing.T) {
 	b, _ := plain.charge(g)
 	expect(t, "allocations", testing.AllocsPerRun(100, func() { b.noteRefusal(b.req, 0) }), 0)
 }
+
+func TestShadowQueueRecordsOnlyWhatWouldNotHaveWaited(t *testing.T) {
+	withCrowd(t, "[{name: p, limit: 10, action: queue, max_wait: 2s, mode: shadow}]", func(c *crowd) {
+		c.Refusals = refusals.NewStore("", time.Now())
+		for range 35 {
+			c.send(ask{})
+		}
+		expect(t, "served at once", len(c.served("", 0, 0.01)), 35)
+		expectRefusals(t, c.Registry, "p * in shadow: 5 over 10 of policy")
+	})
+}

@@ -75,6 +75,8 @@ func TestEnforceForOneTenant(t *testing.T) {
 		}
 	}
 
+	w.Ctl(t, "refusals other --policy writes", 0, "shadow (400)")
+
 	// The second override raises acme's limit, which keeps the policy's burst.
 	before := wouldRefuse("writes")
 	for range 4 {

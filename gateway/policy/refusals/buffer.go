@@ -31,7 +31,8 @@ type shard struct {
 
 type counter struct {
 	Subject
-	count uint64
+	adapted int64 // see Span
+	count   uint64
 }
 
 // Repeat counts a refusal if it knows the subject with that fingerprint. Otherwise it returns false, and Add must follow.
@@ -46,8 +47,8 @@ func (b *buffer) Repeat(fingerprint uint64) bool {
 	return c != nil
 }
 
-// Add counts a refusal. It keeps the subject's strings.
-func (b *buffer) Add(fingerprint uint64, subject Subject) {
+// Add counts a refusal. It keeps the subject's strings. adapted is as in Span, and must be part of the fingerprint.
+func (b *buffer) Add(fingerprint uint64, subject Subject, adapted int64) {
 	s := &b.shards[fingerprint%shards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +67,7 @@ func (b *buffer) Add(fingerprint uint64, subject Subject) {
 		if s.counters == nil {
 			s.counters = map[uint64]*counter{}
 		}
-		c = &counter{Subject: subject}
+		c = &counter{Subject: subject, adapted: adapted}
 		s.counters[fingerprint] = c
 	}
 	c.count++

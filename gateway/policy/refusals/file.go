@@ -18,8 +18,7 @@ import (
 //	  cause    index in the order of first use; at its first use, a text with JSON follows
 //	  key      text
 //	  customer text
-//	  adapted  number
-//	  minutes  text with pairs of numbers: the minute within the hour, and its count
+//	  minutes  text with three numbers for each: the minute within the hour, its count, and Span.Adapted
 //	CRC-32 of all that, in 4 bytes
 
 const magic = "weir refusals 1\n"
@@ -87,11 +86,11 @@ func (w *encoder) row(e *entry) {
 	}
 	w.out = appendText(w.out, e.key)
 	w.out = appendText(w.out, e.customer)
-	w.out = binary.AppendUvarint(w.out, uint64(e.adapted))
 	w.minutes = w.minutes[:0]
 	for _, s := range e.spans {
 		w.minutes = binary.AppendUvarint(w.minutes, uint64(s.First%60))
 		w.minutes = binary.AppendUvarint(w.minutes, s.Count)
+		w.minutes = binary.AppendUvarint(w.minutes, uint64(s.Adapted))
 	}
 	w.out = appendText(w.out, w.minutes)
 }
@@ -109,7 +108,6 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 type storedRow struct {
 	cause         unique.Handle[Cause]
 	key, customer []byte
-	adapted       int64
 	minutes       []byte
 }
 
@@ -118,9 +116,11 @@ func (r *storedRow) identity() identity { return identity{string(r.key), string(
 // appendSpans appends the row's minutes that lie between from and to, inclusive.
 func (r *storedRow) appendSpans(spans []Span, hour, from, to Minute) []Span {
 	for d := (decoder{rest: r.minutes}); len(d.rest) > 0; {
-		at, count := hour+Minute(d.number()%60), d.number()
+		at := hour + Minute(d.number()%60)
+		count := d.number()
+		adapted := int64(d.number())
 		if from <= at && at <= to && count > 0 {
-			spans = append(spans, Span{at, at, count})
+			spans = append(spans, Span{First: at, Last: at, Count: count, Adapted: adapted})
 		}
 	}
 	return spans
@@ -153,7 +153,6 @@ func decode(content []byte, visit func(*storedRow)) (gateways roster, err error)
 		}
 		row.key = d.text()
 		row.customer = d.text()
-		row.adapted = int64(d.number())
 		row.minutes = d.text()
 		if d.isDamaged || index >= uint64(len(causes)) {
 			return gateways, errDamaged

@@ -17,7 +17,7 @@ import (
 const (
 	episodeGap = 5      // minutes between two refusals of a key that still belong to one row
 	queryRows  = 20_000 // subjects that keep their rows while a question is answered
-	maxRows    = 10_000 // rows in an answer, apart from the rests
+	maxRows    = 10_000 // totals in an answer, or episodes after which no further hour is read
 )
 
 // Query selects refusals. With Keys or Customers, a row is an episode: refusals that follow each other closely.
@@ -28,17 +28,29 @@ type Query struct {
 	Keys      []string // names of which a key must be one, or have one among its values
 	Customers []string // names of which the customer must be one, unless Keys match
 
-	// WholeEpisodes also counts the minutes outside From and To, for the episodes that reach into that time.
-	WholeEpisodes bool
+	Margin Minute // minutes before From and after To that also count for an episode which reaches into that time
 }
 
 // Answer is what one or more gateways have for a Query.
 type Answer struct {
-	Rows       []Row    // episodes with the latest first, or totals with the highest first
-	Rests      []Row    // for each policy, the refusals that have no row of their own; they may belong to any key
+	Rows  []Row // episodes with the latest first, or totals with the highest first
+	Rests []Row // for each policy, the refusals that have no row of their own; they may belong to any key
+	Coverage
+}
+
+// Coverage says what an answer includes.
+type Coverage struct {
 	Writers    []string // gateways whose refusals are included
 	Peers      []string // gateways that ran beside those
 	Unreadable int      // hours whose files are damaged or can't be read
+	IsCut      bool     // whether there were too many episodes to read the hours that are furthest from the query's end
+}
+
+func (c *Coverage) add(other Coverage) {
+	c.Writers = union(c.Writers, other.Writers)
+	c.Peers = union(c.Peers, other.Peers)
+	c.Unreadable += other.Unreadable
+	c.IsCut = c.IsCut || other.IsCut
 }
 
 func (q *Query) wantsEpisodes() bool { return len(q.Keys)+len(q.Customers) > 0 }
@@ -50,53 +62,57 @@ func (q *Query) newTable(keep int) *table {
 	return newTable(keep, math.MaxInt32)
 }
 
-// Find returns this gateway's refusals, as of the last Collect. Unless ctx ends, it reads all files of the query's time.
+// Find returns this gateway's refusals, as of the last Collect. Pass the result through Merge.
 func (s *Store) Find(ctx context.Context, q Query) (Answer, error) {
-	select {
-	case s.disk <- struct{}{}:
-		defer func() { <-s.disk }()
-	case <-ctx.Done():
-		return Answer{}, ctx.Err()
-	}
-	files := s.encodeOpenHours()
-	hours := slices.Concat(s.savedHours(), slices.Collect(maps.Keys(s.unsaved)), slices.Collect(maps.Keys(files)))
-	slices.Sort(hours)
-
-	scan := newScan(q)
-	for _, start := range slices.Compact(hours) {
-		if start < scan.from.hour() || start > scan.to {
-			continue
+	if !q.wantsEpisodes() {
+		if err := lock(ctx, s.adding); err != nil {
+			return Answer{}, err
 		}
+		defer func() { <-s.adding }()
+	}
+	inMemory, err := s.filesInMemory(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	scan := newScan(q)
+	for _, start := range scan.order(slices.AppendSeq(s.savedHours(), maps.Keys(inMemory))) {
 		if err := ctx.Err(); err != nil {
 			return Answer{}, err
 		}
-		var err error
-		content := files[start]
-		if content == nil {
-			content, err = s.read(start)
+		if q.wantsEpisodes() && scan.found.spans >= maxRows {
+			scan.IsCut = true
+			break
 		}
-		if err != nil || scan.addHour(start, content) != nil {
-			scan.unreadable++
+		if content, err := s.read(start, inMemory); err != nil || scan.addHour(start, content) != nil {
+			scan.Unreadable++
 		}
 	}
-	answer := q.answer(scan.found)
-	answer.Writers, answer.Peers = scan.gateways.Writers, scan.gateways.Peers
-	answer.Unreadable = scan.unreadable
-	return answer, nil
+	return q.answer(scan.found.rows(), scan.Coverage), nil
 }
 
-// encodeOpenHours returns the files that the open hours would have now. The caller holds disk.
-func (s *Store) encodeOpenHours() map[Minute][]byte {
-	s.loadOpenHours()
+func lock(ctx context.Context, l chan<- struct{}) error {
+	select {
+	case l <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// filesInMemory returns the files that a Save would write now.
+func (s *Store) filesInMemory(ctx context.Context) (map[Minute][]byte, error) {
+	if err := lock(ctx, s.disk); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.disk }()
+	_ = s.loadOpenHours() // Save reports it.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files := map[Minute][]byte{}
+	files := maps.Clone(s.unsaved)
 	for start, h := range s.open {
-		if h.hasFile {
-			files[start] = encode(h.table, h.gateways)
-		}
+		files[start] = encode(h.table, h.gateways)
 	}
-	return files
+	return files, nil
 }
 
 // scan is one query's way through the files.
@@ -105,9 +121,8 @@ type scan struct {
 	from, to Minute // minutes that count for a row
 	keys     [][]byte
 
-	found      *table
-	gateways   roster
-	unreadable int
+	found *table
+	Coverage
 
 	spans  []Span
 	slicer timeslice.Slicer
@@ -115,13 +130,21 @@ type scan struct {
 
 func newScan(q Query) *scan {
 	s := &scan{Query: q, from: q.From, to: q.To, found: q.newTable(queryRows)}
-	if q.WholeEpisodes && q.wantsEpisodes() {
-		s.from, s.to = 0, math.MaxInt32
+	if q.wantsEpisodes() {
+		s.from, s.to = q.From-q.Margin, q.To+q.Margin
 	}
 	for _, key := range q.Keys {
 		s.keys = append(s.keys, []byte(key))
 	}
 	return s
+}
+
+// order returns the hours to read, starting with the query's last one.
+func (s *scan) order(hours []Minute) []Minute {
+	hours = slices.DeleteFunc(hours, func(start Minute) bool { return start < s.from.hour() || start > s.to })
+	distance := func(start Minute) Minute { return max(start-s.To.hour(), s.To.hour()-start) }
+	slices.SortFunc(hours, func(a, b Minute) int { return cmp.Or(cmp.Compare(distance(a), distance(b)), cmp.Compare(a, b)) })
+	return slices.Compact(hours)
 }
 
 func (s *scan) addHour(start Minute, content []byte) error {
@@ -138,11 +161,11 @@ func (s *scan) addHour(start Minute, content []byte) error {
 			return
 		}
 		if s.spans = r.appendSpans(s.spans[:0], start, from, to); len(s.spans) > 0 {
-			s.found.add(r.identity(), r.adapted, s.spans...)
+			s.found.add(r.identity(), s.spans...)
 		}
 	})
 	if start >= s.From.hour() && start <= s.To {
-		s.gateways.add(gateways)
+		s.add(Coverage{Writers: gateways.Writers, Peers: gateways.Peers})
 	}
 	return err
 }
@@ -171,31 +194,29 @@ func hasValues(key, values []byte) bool {
 	return false
 }
 
-// Merge returns the answer of several gateways together.
+// Merge returns the answer of one or more gateways together.
 func (q *Query) Merge(answers ...Answer) Answer {
 	all := q.newTable(math.MaxInt32 / 2)
-	var gateways roster
-	unreadable := 0
+	var covered Coverage
 	for _, a := range answers {
 		for _, row := range slices.Concat(a.Rows, a.Rests) {
-			all.add(identityOf(&row.Subject), row.Adapted, row.Span)
+			all.add(identityOf(&row.Subject), row.Span)
 		}
-		gateways.add(roster{a.Writers, a.Peers})
-		unreadable += a.Unreadable
+		covered.add(a.Coverage)
 	}
-	answer := q.answer(all)
-	answer.Writers, answer.Peers = gateways.Writers, gateways.Peers
-	answer.Unreadable = unreadable
-	return answer
+
+	// An episode is only whole once the gateways' parts of it are joined.
+	rows := slices.DeleteFunc(all.rows(), func(r Row) bool { return r.Last < q.From || r.First > q.To })
+	return q.answer(rows, covered)
 }
 
-// answer returns the rows of t that reach into the query's time.
-func (q *Query) answer(t *table) (a Answer) {
+// answer sorts rows, and adds up the rests.
+func (q *Query) answer(rows []Row, covered Coverage) Answer {
+	a := Answer{Coverage: covered}
 	rests := newTable(1, math.MaxInt32)
-	rows := slices.DeleteFunc(t.rows(), func(r Row) bool { return r.Last < q.From || r.First > q.To })
 	slices.SortFunc(rows, q.compare)
 	for _, row := range rows {
-		if row.IsRest || len(a.Rows) == maxRows {
+		if row.IsRest || (len(a.Rows) == maxRows && !q.wantsEpisodes()) {
 			rests.addToRest(unique.Make(row.Cause), []Span{row.Span})
 		} else {
 			a.Rows = append(a.Rows, row)

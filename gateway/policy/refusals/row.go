@@ -50,13 +50,23 @@ type Subject struct {
 	Key      string
 	Customer string
 	Cause
-	Adapted int64 // lowest limit that an adaptive policy had, or 0
 }
 
 // Span is a number of refusals between two minutes, inclusive.
 type Span struct {
 	First, Last Minute
 	Count       uint64
+	Adapted     int64 // lowest limit that an adaptive policy had, or 0
+}
+
+// join returns the span that has the refusals of both.
+func (s Span) join(other Span) Span {
+	return Span{
+		First:   min(s.First, other.First),
+		Last:    max(s.Last, other.Last),
+		Count:   s.Count + other.Count,
+		Adapted: min(cmp.Or(s.Adapted, other.Adapted), cmp.Or(other.Adapted, s.Adapted)),
+	}
 }
 
 // Row is the refusals of one subject in one span.
@@ -64,6 +74,3 @@ type Row struct {
 	Subject
 	Span
 }
-
-// lowest returns the lower of two values of Subject.Adapted.
-func lowest(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }

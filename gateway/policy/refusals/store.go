@@ -1,6 +1,7 @@
 package refusals
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"weir/internal/files/statefile"
@@ -29,8 +31,9 @@ type Store struct {
 	buffer
 	dir string // empty if nothing is saved
 
-	// disk is held while files are read or written. It is a channel, so that a question can give up on a disk that hangs.
-	disk    chan struct{}
+	// These locks are channels, so that a question can give up on them.
+	adding  chan struct{}     // held while a question adds up all keys, which takes much memory
+	disk    chan struct{}     // held while files change
 	unsaved map[Minute][]byte // files that could not be written, by hour; guarded by disk
 
 	mu    sync.Mutex
@@ -51,6 +54,7 @@ func NewStore(dir string, now time.Time) *Store {
 	return &Store{
 		isCrowded: make(chan struct{}, 1),
 		dir:       dir,
+		adding:    make(chan struct{}, 1),
 		disk:      make(chan struct{}, 1),
 		unsaved:   map[Minute][]byte{},
 		since:     MinuteOf(now),
@@ -72,10 +76,17 @@ func (s *Store) Collect(now time.Time, self string, peers []string) {
 		if h == nil {
 			h = s.openLocked(at.hour())
 			h.isChanged = true
-			h.gateways.add(roster{Writers: []string{self}, Peers: peers})
 		}
-		h.add(identityOf(&c.Subject), c.Adapted, Span{at, at, c.count})
+		h.add(identityOf(&c.Subject), Span{First: at, Last: at, Count: c.count, Adapted: c.adapted})
 	})
+
+	// The peers are noted even without a refusal here, because they may be the only ones that refuse.
+	if h != nil || len(peers) > 0 {
+		h = s.openLocked(at.hour())
+		known := len(h.gateways.Peers)
+		h.gateways.add(roster{Writers: []string{self}, Peers: peers})
+		h.isChanged = h.isChanged || len(h.gateways.Peers) > known
+	}
 }
 
 func (s *Store) openLocked(start Minute) *hour {
@@ -110,7 +121,7 @@ func (s *Store) HasChanges() bool {
 func (s *Store) Save() (err error) {
 	s.disk <- struct{}{}
 	defer func() { <-s.disk }()
-	s.loadOpenHours()
+	unread := s.loadOpenHours()
 
 	s.mu.Lock()
 	for start, h := range s.open {
@@ -135,11 +146,11 @@ func (s *Store) Save() (err error) {
 			delete(s.unsaved, start)
 		}
 	}
-	return err
+	return cmp.Or(err, unread)
 }
 
-// loadOpenHours adds to each open hour what was saved of it before. A file that can't be read is replaced. The caller holds disk.
-func (s *Store) loadOpenHours() {
+// loadOpenHours adds to each open hour what was saved of it before. A damaged file is replaced. The caller holds disk.
+func (s *Store) loadOpenHours() (failure error) {
 	s.mu.Lock()
 	open := maps.Clone(s.open)
 	s.mu.Unlock()
@@ -147,27 +158,32 @@ func (s *Store) loadOpenHours() {
 		if h.hasFile {
 			continue
 		}
-		content, _ := s.read(start)
+		content, err := s.read(start, s.unsaved)
+		if err != nil {
+			failure = err
+			continue
+		}
 		s.mu.Lock()
 		var spans []Span
 		gateways, _ := decode(content, func(r *storedRow) {
 			if spans = r.appendSpans(spans[:0], start, start, start+59); len(spans) > 0 {
-				h.add(r.identity(), r.adapted, spans...)
+				h.add(r.identity(), spans...)
 			}
 		})
 		h.gateways.add(gateways)
 		h.hasFile = true
 		s.mu.Unlock()
 	}
+	return failure
 }
 
-// read returns the file of an hour, or nil if it has none. The caller holds disk.
-func (s *Store) read(start Minute) ([]byte, error) {
-	if content := s.unsaved[start]; content != nil || s.dir == "" {
+// read returns the file of an hour, or nil if it has none. inMemory has the files that are newer than the disk's.
+func (s *Store) read(start Minute, inMemory map[Minute][]byte) ([]byte, error) {
+	if content := inMemory[start]; content != nil || s.dir == "" {
 		return content, nil
 	}
 	content, err := os.ReadFile(s.pathOf(start))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
 	return content, err

@@ -28,6 +28,8 @@ type gateway struct {
 	name  string
 	peers []string
 	now   time.Time
+
+	adapted int64
 }
 
 func newGateway(t testing.TB, dir string) *gateway {
@@ -40,8 +42,8 @@ func subject(policy, key string) Subject {
 
 func (g *gateway) refuse(s Subject, n int) {
 	for range n {
-		if fingerprint := maphash.Comparable(seed, s); !g.Repeat(fingerprint) {
-			g.Add(fingerprint, s)
+		if fingerprint := maphash.Comparable(seed, s) + uint64(g.adapted); !g.Repeat(fingerprint) {
+			g.Add(fingerprint, s, g.adapted)
 		}
 	}
 	select {
@@ -112,10 +114,10 @@ func TestEpisodesAndTotals(t *testing.T) {
 	expectRows(t, "a key", g.find(Query{Keys: ann}).Rows, "q 192.0.2.1:ann 13:03-13:03 1", "p ann 12:58-13:03 4", "p ann 12:00-12:00 3")
 	expectRows(t, "a policy", g.find(Query{Policies: []string{"p"}}).Rows, "p bob 12:00-12:00 9", "p ann 12:00-13:03 7")
 	expectRows(t, "a period", g.find(Query{From: minute(30), To: minute(60)}).Rows, "p ann 12:58-12:58 2")
-	around := Query{Keys: ann, From: minute(57), To: minute(59), WholeEpisodes: true}
-	expectRows(t, "a moment", g.find(around).Rows, "p ann 12:58-13:03 4")
+	around := Query{Keys: ann, From: minute(57), To: minute(59), Margin: 600}
+	expectRows(t, "a moment", around.Merge(g.find(around)).Rows, "p ann 12:58-13:03 4")
 	around.From, around.To = minute(20), minute(22)
-	expectRows(t, "a quiet moment", g.find(around).Rows)
+	expectRows(t, "a quiet moment", around.Merge(g.find(around)).Rows)
 }
 
 func TestEachLimitHasItsRow(t *testing.T) {
@@ -125,17 +127,70 @@ func TestEachLimitHasItsRow(t *testing.T) {
 	cut.Source = "adaptive"
 	g.refuse(subject("p", "ann"), 1)
 	g.refuse(raised, 2)
-	for _, cut.Adapted = range []int64{4, 2, 3} {
+	for _, g.adapted = range []int64{4, 2, 3} {
 		g.refuse(cut, 1)
 	}
 	g.restart()
-	cut.Adapted = 2
 	at := minute(0)
-	want := []Row{{cut, Span{at, at, 3}}, {raised, Span{at, at, 2}}, {subject("p", "ann"), Span{at, at, 1}}}
+	want := []Row{{cut, Span{at, at, 3, 2}}, {raised, Span{at, at, 2, 0}}, {subject("p", "ann"), Span{at, at, 1, 0}}}
 	if diff := cmp.Diff(want, g.find(Query{}).Rows); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	expectRows(t, "a customer", g.find(Query{Customers: []string{"acme"}}).Rows, "p ann 12:00-12:00 2")
+
+	g.wait(10 * time.Minute)
+	g.refuse(cut, 1)
+	if got := g.find(Query{Keys: []string{"ann"}}).Rows[0].Adapted; got != 3 {
+		t.Errorf("the later episode has the limit %d, want its own of 3", got)
+	}
+}
+
+func TestMomentJoinsTheEpisodesOfAllGateways(t *testing.T) {
+	fleet := []*gateway{newGateway(t, ""), newGateway(t, ""), newGateway(t, "")}
+	for i := range 60 {
+		fleet[i%3].refuse(subject("p", "ann"), 1)
+		for _, g := range fleet {
+			g.wait(2 * time.Minute)
+			g.save()
+		}
+	}
+	q := Query{Keys: []string{"ann"}, From: minute(62), To: minute(64), Margin: 600}
+	expectRows(t, "a moment", q.Merge(fleet[0].find(q), fleet[1].find(q), fleet[2].find(q)).Rows, "p ann 12:00-13:58 60")
+}
+
+func TestEpisodesHaveABound(t *testing.T) {
+	g := newGateway(t, t.TempDir())
+	for range 50 {
+		for user := range 500 {
+			g.refuse(subject("p", fmt.Sprint("acme:", user)), 1)
+		}
+		g.wait(6 * time.Minute)
+		g.save()
+	}
+	for _, to := range []Minute{minute(0), minute(294)} {
+		q := Query{Keys: []string{"acme"}, From: to, To: to, Margin: 600}
+		a := g.find(q)
+		if wanted := len(q.Merge(a).Rows); len(a.Rows) != maxRows || !a.IsCut || wanted != 500 {
+			t.Errorf("at %v: got %d episodes, %d of them at that time; want %d and 500", to.Time(), len(a.Rows), wanted, maxRows)
+		}
+	}
+}
+
+func TestUnreadableHourIsNotReplaced(t *testing.T) {
+	g := newGateway(t, t.TempDir())
+	g.refuse(subject("p", "ann"), 1)
+	g.restart()
+	path := g.pathOf(minute(0))
+	os.Rename(path, path+".away")
+	os.Symlink(path, path) // Reading it fails, even for root.
+	g.refuse(subject("p", "ann"), 2)
+	g.wait(0)
+	if g.Save() == nil {
+		t.Error("the save has hidden that it can't read the hour")
+	}
+	os.Rename(path+".away", path)
+	g.restart()
+	expectRows(t, "after the disk has recovered", g.find(Query{}).Rows, "p ann 12:00-12:00 3")
 }
 
 func TestFleetAddsUpLikeOneCounter(t *testing.T) {
@@ -255,7 +310,7 @@ func TestFileHasABound(t *testing.T) {
 func TestBufferHasABoundIfNobodyCollects(t *testing.T) {
 	g := newGateway(t, "")
 	for i := range 100_000 {
-		g.Add(uint64(i), subject("p", strconv.Itoa(i)))
+		g.Add(uint64(i), subject("p", strconv.Itoa(i)), 0)
 	}
 	if n := len(g.shards[0].counters); n > full+1 {
 		t.Errorf("a shard has %d counters", n)
@@ -326,8 +381,8 @@ func TestQuestionGivesUpOnABusyDisk(t *testing.T) {
 func TestRosterNamesTheGatewaysOfThePeriod(t *testing.T) {
 	g := newGateway(t, t.TempDir())
 	g.peers = []string{"b"}
-	g.refuse(subject("p", "ann"), 1)
 	g.wait(time.Hour)
+	g.peers = nil
 	g.restart()
 	g.name, g.peers = "renamed", []string{"c"}
 	g.refuse(subject("p", "ann"), 1)
@@ -343,9 +398,9 @@ func TestFirstFormatStaysReadable(t *testing.T) {
 	g := newGateway(t, t.TempDir())
 	os.WriteFile(filepath.Join(g.dir, "2027-01-08T11"), withChecksum(firstFormat()), 0o600)
 	want := Subject{Key: "k", Customer: "acme", Policy: "p", IsShadow: true, Reason: OverLimit, Source: "adaptive",
-		Limit: 9, Burst: 8, Window: "1m", Currency: "EUR", Adapted: 7}
+		Limit: 9, Burst: 8, Window: "1m", Currency: "EUR"}
 	a := g.find(Query{})
-	if diff := cmp.Diff([]Row{{want, Span{minute(-57), minute(-1), 6}}}, a.Rows); diff != "" {
+	if diff := cmp.Diff([]Row{{want, Span{minute(-57), minute(-1), 6, 7}}}, a.Rows); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	expectRows(t, "the rest", a.Rests, "p  11:03-11:03 2")
@@ -355,8 +410,8 @@ func firstFormat() []byte {
 	text := func(s string) string { return string([]byte{byte(len(s))}) + s }
 	return []byte("weir refusals 1\n" + text(`{"writers":["a"],"peers":["b"]}`) +
 		"\x00" + text(`{"policy":"p","shadow":true,"reason":"limited","source":"adaptive","limit":9,"burst":8,"window":"1m","currency":"EUR"}`) +
-		text("k") + text("acme") + "\x07" + text("\x03\x01\x3b\x05") +
-		"\x01" + text(`{"policy":"p","rest":true}`) + text("") + text("") + "\x00" + text("\x03\x02"))
+		text("k") + text("acme") + text("\x03\x01\x08\x3b\x05\x07") +
+		"\x01" + text(`{"policy":"p","rest":true}`) + text("") + text("") + text("\x03\x02\x00"))
 }
 
 func withChecksum(content []byte) []byte {

@@ -20,6 +20,7 @@ type table struct {
 	gap  Minute // spans that are at most this far apart are joined
 
 	entries map[identity]*entry
+	spans   int // of all entries, including the dropped ones
 	rests   map[Cause]*entry
 	restFor map[unique.Handle[Cause]]*entry // cache of rests, by the cause of any row
 
@@ -45,10 +46,9 @@ type identity struct {
 
 type entry struct {
 	identity
-	adapted int64
-	spans   []Span // in order
-	weight  uint64 // its refusals, including an estimate of those that it has lost to the rest
-	rank    int    // place among the entries of its group, as of the last call of ranked
+	spans  []Span // in order
+	weight uint64 // its refusals, including an estimate of those that it has lost to the rest
+	rank   int    // place among the entries of its group, as of the last call of ranked
 }
 
 func newTable(keep int, gap Minute) *table {
@@ -65,7 +65,7 @@ func newTable(keep int, gap Minute) *table {
 func identityOf(s *Subject) identity { return identity{s.Key, s.Customer, unique.Make(s.Cause)} }
 
 // add enters one or more spans of a subject.
-func (t *table) add(id identity, adapted int64, spans ...Span) {
+func (t *table) add(id identity, spans ...Span) {
 	e := t.entries[id]
 	if e == nil {
 		e = t.admit(id, spans)
@@ -74,10 +74,11 @@ func (t *table) add(id identity, adapted int64, spans ...Span) {
 		t.addToRest(id.cause, spans)
 		return
 	}
-	e.adapted = lowest(e.adapted, adapted)
+	t.spans -= len(e.spans)
 	for _, s := range spans {
 		e.add(s, t.gap)
 	}
+	t.spans += len(e.spans)
 	if len(t.entries) >= 2*t.keep {
 		t.trim()
 	}
@@ -141,8 +142,7 @@ func (e *entry) add(s Span, gap Minute) {
 	start := end
 	for start > 0 && e.spans[start-1].Last+gap >= s.First {
 		start--
-		near := e.spans[start]
-		s = Span{min(s.First, near.First), max(s.Last, near.Last), s.Count + near.Count}
+		s = s.join(e.spans[start])
 	}
 	e.spans = slices.Replace(e.spans, start, end, s)
 }
@@ -182,7 +182,7 @@ func (t *table) ranked() []*entry {
 // rows returns a row for each span, in no order.
 func (t *table) rows() (all []Row) {
 	appendRows := func(e *entry) {
-		subject := Subject{Key: e.key, Customer: e.customer, Cause: e.cause.Value(), Adapted: e.adapted}
+		subject := Subject{Key: e.key, Customer: e.customer, Cause: e.cause.Value()}
 		for _, s := range e.spans {
 			all = append(all, Row{subject, s})
 		}

@@ -13,7 +13,7 @@ var ListRefusals = endpoint[RefusalsQuery, Refusals](Spec{
 type RefusalsQuery struct {
 	Key    string `query:"key" doc:"Return only the refusals of this key, this value of a dimension, or this customer. A secret is found by its value or its hash."`
 	Policy string `query:"policy" doc:"Return only this policy's refusals."`
-	At     string `query:"at" doc:"Return only the refusals within a minute of this RFC 3339 time. With 'key', a row also counts the refusals that it has before and after."`
+	At     string `query:"at" doc:"Return only the refusals within a minute of this RFC 3339 time. With 'key', a row also counts the refusals that it has in the 12 hours before and after."`
 	Since  string `query:"since" doc:"Return only the refusals of this last period, such as 2h or 7d. Defaults to 14d. Can't be combined with 'at'."`
 	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of rows to return."`
 }

@@ -78,7 +78,10 @@ func (l *Log) Run(ctx context.Context) {
 
 func (l *Log) collect() {
 	self := l.process.Conf.Node.Name
-	peers := slices.DeleteFunc(l.from.Fleet.Running(), func(name string) bool { return name == self })
+	var peers []string
+	if active := l.from.Gateway.Snapshot(); active != nil && len(active.Conf.Policies) > 0 {
+		peers = slices.DeleteFunc(l.from.Fleet.Running(), func(name string) bool { return name == self })
+	}
 	l.store.Collect(time.Now(), self, peers)
 }
 

@@ -18,6 +18,7 @@ const (
 	findTimeout     = 20 * time.Second // A full store can take seconds to add up.
 	customerTimeout = 2 * time.Second  // The rest of a customer's page must not wait long for a gateway that hangs.
 	customerRows    = 10
+	episodeMargin   = 12 * 60 // minutes
 )
 
 var findMethod = rpc.Method[refusals.Query, found]{Topic: "refusals.find", Request: rpc.Gob[refusals.Query](), Response: rpc.Gob[found]()}
@@ -92,7 +93,7 @@ func setPeriod(q *refusals.Query, asked api.RefusalsQuery, now time.Time) error 
 			return fmt.Errorf("at: refusals are kept for 14 days, and %s is longer ago", asked.At)
 		}
 		q.From, q.To = minute-1, minute+1
-		q.WholeEpisodes = true
+		q.Margin = episodeMargin
 	}
 	return nil
 }
@@ -138,6 +139,9 @@ func (l *Log) find(ctx context.Context, q refusals.Query, limit int) api.Refusal
 	all := q.Merge(answers...)
 	list := viewOf(&all, limit)
 	list.Notes = notes
+	if all.IsCut {
+		list.Notes = append(list.Notes, "there are too many rows to read them all, so earlier ones are missing: ask for one policy, one time or a shorter period")
+	}
 	list.Missing = without(append(expected, all.Peers...), append(included, all.Writers...))
 	return list
 }

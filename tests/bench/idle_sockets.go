@@ -123,7 +123,7 @@ func connect(conn *http.Transport, host string) (*connected, error) {
 	req.Header = http.Header{"Sec-Websocket-Version": {"13"}, "Origin": {"http://bench"}, "User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"}}
 	// The transport can encode :protocol, but rejects it up front. So the field is added once the request has its connection.
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { req.Header.Set(":protocol", "websocket") }}
-	resp, err := conn.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	resp, err := conn.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace))) //nolint:bodyclose // The stream outlives this call.
 	if err != nil {
 		return nil, err
 	}

@@ -118,6 +118,9 @@ func (s *Secrets) holdsCredential(d *Dimension) bool {
 // isCredentialSource reports whether a source is a cookie, or a JSON field that is named like a credential.
 func isCredentialSource(source string) bool {
 	kind, arg, _ := strings.Cut(source, ":")
+	if kind == "path" {
+		return credential.Named(strings.TrimSpace(arg))
+	}
 	return kind == "cookie" || kind == "json" && credential.Named(strings.TrimSpace(arg[strings.LastIndexByte(arg, '.')+1:]))
 }
 

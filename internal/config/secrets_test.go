@@ -32,6 +32,15 @@ func parseWithPlants(text string) (*Config, error) {
 	})
 }
 
+func TestPathParameterNamedLikeACredentialIsSecret(t *testing.T) {
+	s := mustParse(t, `
+dimensions: [{name: hook, from: "path:token"}, {name: org, from: "path:org"}]
+routes: [{name: hooks, match: {path: "/{org}/{token}"}, respond: {}}]`).Secrets()
+	if !s.Dimension("hook") || s.Dimension("org") {
+		t.Errorf("hook is secret: %v, and org: %v; want only the first", s.Dimension("hook"), s.Dimension("org"))
+	}
+}
+
 func TestSecretDimensions(t *testing.T) {
 	s := mustParse(t, secretDimensions).Secrets()
 	for want, names := range map[bool][]string{

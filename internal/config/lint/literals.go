@@ -89,7 +89,11 @@ func (c linter) neverMatches(source string) string {
 		case "client_ip":
 			advice = adviseOnAddress(l, cmp.Or(arg, "32,128"), arg == "" || arg == "32,128")
 		case "path":
-			advice = adviseOnPath(l)
+			if arg == "" {
+				advice = adviseOnPath(l)
+			} else {
+				advice = c.adviseOnPathParam(l)
+			}
 		case "host":
 			advice = adviseOnHost(l)
 		case "method":
@@ -117,6 +121,15 @@ func (c linter) sourceOf(l expr.Literal) string {
 		return "ip"
 	}
 	return strings.TrimPrefix(l.Subject, "request.")
+}
+
+// adviseOnPathParam checks a literal for a dimension that comes from a route's path parameter.
+func (c linter) adviseOnPathParam(l expr.Literal) string {
+	i := slices.IndexFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == l.Subject })
+	if lower := strings.ToLower(l.Text); i >= 0 && lower != l.Text && config.IgnoresSpelling(c.RoutesWithParam(&c.Dimensions[i])) {
+		return fmt.Sprintf("the parameter is read in lower case, so write %q", lower)
+	}
+	return ""
 }
 
 // adviseOnAddress checks a literal for a dimension with the given prefix lengths. With isPlain, its values have no length.

@@ -89,3 +89,19 @@ policies: [{name: p, limit: 1, reset_when: 'method == "post" && response.status 
 	expectWarning(t, countingBy("ip"), "client_ip:32,56")
 	expectWarning(t, countingBy("net"), "")
 }
+
+func TestLiteralsOfAPathParameter(t *testing.T) {
+	for literal, want := range map[string]string{"bigco": "", "BigCo": `write "bigco"`} {
+		text := `listeners: [{name: web, address: "127.0.0.1:8000"}]
+dimensions: [{name: org, from: "path:org"}]
+routes: [{name: orgs, match: {path: "/orgs/{org}/*"}, respond: {}}]
+policies: [{name: p, dimensions: [org], limit: 1, when: org == "` + literal + `"}]`
+		c, err := config.Source{Text: []byte(text)}.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (linter{c}).neverMatches(c.Policies[0].When); !strings.Contains(got, want) || (want == "") != (got == "") {
+			t.Errorf("%s: warns %q, want %q", literal, got, want)
+		}
+	}
+}

@@ -28,10 +28,12 @@ const maxFileBytes = 256 << 10
 
 var errDamaged = errors.New("the file is damaged")
 
-// roster names the gateways of an hour.
+// roster says whose refusals an hour has.
 type roster struct {
 	Writers []string `json:"writers"` // names that this gateway has had
 	Peers   []string `json:"peers"`
+
+	HasLoss bool `json:"loss,omitzero"` // whether the hour's earlier file was damaged
 }
 
 // storedCause is Cause with the names that it has on disk.

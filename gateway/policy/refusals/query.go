@@ -164,6 +164,9 @@ func (s *scan) addHour(start Minute, content []byte) error {
 			s.found.add(r.identity(), s.spans...)
 		}
 	})
+	if gateways.HasLoss {
+		err = errDamaged
+	}
 	if start >= s.From.hour() && start <= s.To {
 		s.add(Coverage{Writers: gateways.Writers, Peers: gateways.Peers})
 	}

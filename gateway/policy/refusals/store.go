@@ -165,12 +165,13 @@ func (s *Store) loadOpenHours() (failure error) {
 		}
 		s.mu.Lock()
 		var spans []Span
-		gateways, _ := decode(content, func(r *storedRow) {
+		gateways, damage := decode(content, func(r *storedRow) {
 			if spans = r.appendSpans(spans[:0], start, start, start+59); len(spans) > 0 {
 				h.add(r.identity(), spans...)
 			}
 		})
 		h.gateways.add(gateways)
+		h.gateways.HasLoss = gateways.HasLoss || (damage != nil && content != nil)
 		h.hasFile = true
 		s.mu.Unlock()
 	}

@@ -368,6 +368,22 @@ func TestDamagedHourCostsOnlyItself(t *testing.T) {
 	}
 }
 
+func TestLossInTheCurrentHourIsReported(t *testing.T) {
+	g := newGateway(t, t.TempDir())
+	g.refuse(subject("p", "ann"), 1)
+	g.restart()
+	os.Truncate(g.pathOf(minute(0)), 0)
+	for range 2 {
+		g.refuse(subject("p", "bob"), 1)
+		g.restart()
+	}
+	a := g.find(Query{})
+	expectRows(t, "after the damage", a.Rows, "p bob 12:00-12:00 2")
+	if a.Unreadable != 1 {
+		t.Errorf("%d hours have a loss, want 1", a.Unreadable)
+	}
+}
+
 func TestQuestionGivesUpOnABusyDisk(t *testing.T) {
 	g := newGateway(t, t.TempDir())
 	g.disk <- struct{}{}

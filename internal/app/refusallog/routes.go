@@ -105,7 +105,7 @@ func (l *Log) findHere(ctx context.Context, q refusals.Query) (reply found, err 
 	}
 	self := l.process.Conf.Node.Name
 	if n := reply.Answer.Unreadable; n > 0 {
-		reply.Notes = append(reply.Notes, fmt.Sprintf("%s cannot read %d of its hourly files", self, n))
+		reply.Notes = append(reply.Notes, fmt.Sprintf("%s lacks some refusals, because it could not read %d of its hourly files", self, n))
 	}
 	if err := l.failure.Load(); err != nil {
 		reply.Notes = append(reply.Notes, fmt.Sprintf("%s cannot save its refusals, so it may have only recent ones: %v", self, *err))

@@ -430,7 +430,7 @@ func (v *variant) describe() {
 	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows(strconv.FormatInt(v.Limit, 10))}
 	v.text.Units = v.appliedLimit
 	v.text.Window = v.policy.window
-	v.adapts = v.policy.Algorithm == "adaptive"
+	v.adapts = v.policy.Algorithm == "adaptive" && v.Limit > 0
 	v.salt = rand.Uint64()
 	v.field = v.policyField()
 	if v.policy.Penalty != nil {

@@ -70,11 +70,12 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) (v verdict.Verd
 	b.hasTurn = b.queues && refused < 0 && b.mustWait(ds)
 	b.isUncounted = b.hasTurn
 	b.count(r, ds, refused)
-	if refused >= 0 || b.hasShadow {
-		b.noteRefusals(r, ds, refused)
+	if b.hasShadow {
+		b.noteShadowRefusals(r, ds)
 	}
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
+		b.noteRefusal(r, refused)
 		v = b.refusal(refused, ds[refused].Retry)
 		if mayCostMore := b.uses[refused].n != 1 || r.Body != nil; mayCostMore { // A body may have a price.
 			b.noteShortfall(&v, refused, &ds[refused])

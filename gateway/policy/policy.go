@@ -127,7 +127,7 @@ type variant struct {
 	counter      *counter       // of limiter; nil if that has buckets
 	strict       *strict.Policy // if set, the store decides, and limiter only during an outage
 	salt         uint64         // random; it tells v's refusals from those under other numbers
-	adapts       bool           // whether the algorithm is adaptive
+	adapts       bool           // whether an adaptive policy may change its limit
 	field        string         // its member of RateLimit-Policy
 	text         verdict.Limit
 	penaltyText  verdict.Limit // This is text for a key under a penalty.

@@ -39,9 +39,12 @@ func (b *Bill) noteRefusals(r *request.Request, ds []limiter.Decision, refused i
 	if refused >= 0 {
 		b.noteRefusal(r, refused)
 	}
-	if !b.hasShadow {
-		return
+	if b.hasShadow {
+		b.noteShadowRefusals(r, ds)
 	}
+}
+
+func (b *Bill) noteShadowRefusals(r *request.Request, ds []limiter.Decision) {
 	for i := range b.uses {
 		u := &b.uses[i]
 		wouldRefuse := u.inShadow() && !ds[i].OK && !u.v.exempt && u.p.Action != "tag"
@@ -97,21 +100,28 @@ func (s *Set) recordRefusal(r *request.Request, u *use, flags refusalFlags) {
 	if name := r.Caller.CustomerName(); name != "" {
 		fingerprint ^= maphash.String(policySeed, name)
 	}
-	if store.Repeat(fingerprint) {
-		return
+	if !store.Repeat(fingerprint) {
+		s.addRefusal(fingerprint, cmp.Or(u.call, r), u, flags, limit)
 	}
+}
+
+func (s *Set) addRefusal(fingerprint uint64, r *request.Request, u *use, flags refusalFlags, limit int64) {
 	var adapted int64
 	if limit != u.v.Limit {
 		adapted = limit
 	}
-	store.Add(fingerprint, s.describeRefusal(cmp.Or(u.call, r), u, flags, limit), adapted)
+	s.registry.Refusals.Add(fingerprint, s.describeRefusal(r, u, flags, limit), adapted)
 }
 
 // appliedLimit returns v's limit, which an adaptive policy may have changed.
 func (v *variant) appliedLimit() int64 {
-	if !v.adapts || v.Limit <= 0 {
+	if !v.adapts {
 		return v.Limit
 	}
+	return v.adaptedLimit()
+}
+
+func (v *variant) adaptedLimit() int64 {
 	current, written := v.limiter.Spec().Rate, v.listed.spec.Rate
 	factor := float64(current.N) / float64(written.N) * float64(written.Per) / float64(current.Per)
 	return max(1, int64(math.Round(min(factor*float64(v.Limit), math.MaxInt64/2))))

@@ -155,6 +155,7 @@ runCases('console', start, {
     await page.goto(`${gateway.url}/#/limits/logins`);
     await see('.detail', 'doubling with each repeat');
     await see('.penalties', 'a/b <i>?');
+    await see('.refusals', /a\/b <i>\?.*refused 1 request under a penalty/s);
     await inspect('penalties');
     await click('.penalties button', 'Lift');
     await confirm(/until/);

@@ -101,8 +101,8 @@
 //   - A critical request gets its permit after half a second, or after MaxWait if that is less. R becomes at least 1.
 //   - R falls to 0 when the lower bands have got permits for 5 s without a gap of that length. Their requests are then short, so the
 //     next permit is never far away.
-//   - A new R falls to 0 sooner, once they have got twice the limit in permits without such a gap. The server had then only paused.
-//     This happens at most once a minute.
+//   - A new R falls to 0 sooner, once the lowest waiting band has got twice the limit in permits without such a gap.
+//     The server had then only paused. This happens at most once a minute.
 //   - After each minute, R falls to the most permits that Critical held while the lower bands had all of theirs.
 //
 // A reserved permit becomes free only when a request ends. A flood of critical requests takes most permits, so it builds no reserve.

@@ -24,7 +24,8 @@ type reserve struct {
 	lowerAt   mono.Time // when a lower band last got a permit
 	stalledAt mono.Time // when the last stall ended
 	isNew     bool      // whether it rests on a single stall, which may have been a pause of the server
-	grants    int       // permits that lower bands have got since it last grew
+	grants    int       // permits that the lowest waiting band has got since grewAt
+	grewAt    mono.Time
 	firmUntil mono.Time // end of the time in which a further stall is not taken for a pause
 	inUse     int       // permits in use in the fleet; only a Dispatcher sets it
 }
@@ -99,6 +100,7 @@ func (g *Gate) growReserveLocked(size int32) {
 		r.isNew = g.now >= r.firmUntil
 	}
 	r.grants = 0
+	r.grewAt = g.now
 	size = min(size, int32(limit/2))
 	r.needed = max(r.needed, size)
 	r.stalledAt = g.now
@@ -110,10 +112,11 @@ func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	r := &g.reserve
 	stall := max(min(g.config.MaxWait, stallGap), interval)
 	if b == Critical && waited >= stall {
-		g.growReserveLocked(1)
-		if g.config.LongWait > 0 {
+		// The critical requests that one stall has held up count once. They would not all have needed a permit at the same time.
+		if hasMetReserve := g.now.Add(-waited) >= r.grewAt; hasMetReserve && g.config.LongWait > 0 {
 			g.missLocked(b)
 		}
+		g.growReserveLocked(1)
 	}
 	size := r.size.Load()
 	if size == 0 {
@@ -128,10 +131,12 @@ func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	}
 	if g.now.Sub(r.lowerAt) >= stall {
 		r.stalledAt = g.now
-		r.isNew = r.isNew && r.grants == 0
+		r.isNew = r.isNew && r.lowerAt < r.grewAt
 	}
 	r.lowerAt = g.now
-	r.grants++
+	if !g.hasWaitersBelowLocked(b) { // Those may be the long ones.
+		r.grants++
+	}
 	if g.now.Sub(r.stalledAt) >= stallFree {
 		r.size.Store(0)
 	}
@@ -141,6 +146,15 @@ func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 		r.size.Store(0)
 		r.firmUntil = g.now.Add(reservePeriod)
 	}
+}
+
+func (g *Gate) hasWaitersBelowLocked(b Band) bool {
+	for lower := int(b) + 1; lower < len(g.queue.lanes); lower++ {
+		if g.queue.lanes[lower].line.head != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // reviewReserveLocked shrinks the reserve at the end of its period.

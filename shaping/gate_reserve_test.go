@@ -164,6 +164,25 @@ func TestReserveEndsAtOnceAfterAPause(t *testing.T) {
 	g.wantLower(3)
 }
 
+func TestQuickRequestsAheadOfLongOnesKeepTheReserve(t *testing.T) {
+	g := fullOfExports(t, 4)
+	g.Reshape(GateConfig{Limit: 4, MaxLength: 100, MaxWait: 500 * time.Millisecond, Reserve: true}, g.now)
+	g.try(Critical)
+	var quick []*waiter
+	for range 12 {
+		quick = append(quick, g.wait(Normal, time.Minute))
+	}
+	for range 4 {
+		g.wait(Low, time.Minute)
+	}
+	g.endAfter(2 * time.Second)
+	for _, w := range quick {
+		seat := g.seatOf(w)
+		seat.Leave(Success, 0, g.now)
+	}
+	g.serveCritical()
+}
+
 func TestCriticalRequestOutwaitsLongOnes(t *testing.T) {
 	g := fullOfExports(t, 2)
 	critical := g.wait(Critical, 30*time.Second)

@@ -327,7 +327,7 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 	}
 	g.lease.departLocked(w)
 	g.refused[r][w.band]++
-	isStrayDeparture := r == Gone && (g.hasLongWaitLocked(w.client) || !g.standsLocked(g.now))
+	isStrayDeparture := r == Gone && !g.standsLocked(g.now)
 	if isStrayDeparture || w.impatience.isNarrow() {
 		g.strays++
 	}

@@ -243,15 +243,14 @@ func TestTheShortWaitNeedsAQueueThatStands(t *testing.T) {
 	})
 }
 
-func TestOnlyFewDeparturesAndThoseFromABurstAreStrays(t *testing.T) {
+func TestOnlyDeparturesFromABurstAreStrays(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
-		g.giveUpInTurn(minOccasions, time.Second)
-		g.giveUpInTurn(1, occasion)
+		g.giveUpInTurn(1, time.Second)
 		g.seat.Leave(Ignore, 0, g.clock())
 		g.seat, _ = g.TryEnter()
 		g.giveUpInTurn(2, time.Second)
-		if s := g.Stats(); s.Of(Gone) != minOccasions+3 || s.Strays != minOccasions+2 {
-			t.Errorf("%d of %d departures are strays, want all but the one under the short wait", s.Strays, s.Of(Gone))
+		if s := g.Stats(); s.Of(Gone) != 3 || s.Strays != 2 {
+			t.Errorf("%d of %d departures are strays, want 2 of 3", s.Strays, s.Of(Gone))
 		}
 	})
 }

@@ -89,9 +89,10 @@ func startWith(t *testing.T, text string) *fixture {
 		PrepareAll: func(c *config.Config) (component.Change, error) { return active.Prepare(c) },
 	})
 	f.registry = customers.New(p, customers.Sources{
-		Gateway: gw,
-		Config:  active,
-		Store:   store,
+		Gateway:  gw,
+		Config:   active,
+		Store:    store,
+		Refusals: func(context.Context, string) api.Refusals { return api.Refusals{} },
 		Invoices: func(context.Context, url.Values) (*invoice.Statement, error) {
 			return nil, fmt.Errorf("%w: the usage store is down", api.ErrUnavailable)
 		},

@@ -23,7 +23,7 @@ func refusalsCommand() *cobra.Command {
 		Long: `Show whom the policies have refused on all gateways, or would have refused in shadow mode.
 Without a key, it lists who was refused most. KEY is a customer, an address, or any other value that a policy counts by.
 A secret is found by its value. Times are in your local time zone.`,
-		Example: "  weir refusals acme --at 14:03\n  weir refusals --policy per-tenant --since 7d",
+		Example: "  weir refusals acme --at 14:03\n  weir refusals --policy per-client --since 7d",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) > 0 {
 				if query.Key = a[0]; query.Key == "" {

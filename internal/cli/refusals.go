@@ -26,7 +26,8 @@ A secret is found by its value. Times are in your local time zone.`,
 		Example: "  weir refusals acme --at 14:03\n  weir refusals --policy per-client --since 7d",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) > 0 {
-				if query.Key = a[0]; query.Key == "" {
+				query.Key = a[0]
+				if query.Key == "" {
 					return errors.New("the key is empty: leave it out to list all keys")
 				}
 			}

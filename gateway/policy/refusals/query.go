@@ -160,7 +160,8 @@ func (s *scan) addHour(start Minute, content []byte) error {
 		case s.wantsEpisodes() && !s.matches(r):
 			return
 		}
-		if s.spans = r.appendSpans(s.spans[:0], start, from, to); len(s.spans) > 0 {
+		s.spans = r.appendSpans(s.spans[:0], start, from, to)
+		if len(s.spans) > 0 {
 			s.found.add(r.identity(), s.spans...)
 		}
 	})

@@ -166,7 +166,8 @@ func (s *Store) loadOpenHours() (failure error) {
 		s.mu.Lock()
 		var spans []Span
 		gateways, damage := decode(content, func(r *storedRow) {
-			if spans = r.appendSpans(spans[:0], start, start, start+59); len(spans) > 0 {
+			spans = r.appendSpans(spans[:0], start, start, start+59)
+			if len(spans) > 0 {
 				h.add(r.identity(), spans...)
 			}
 		})

@@ -84,19 +84,14 @@ func (f *Fleet) Running() (names []string) {
 }
 
 // Lost returns the names of the gateways that crashed or are cut off, as long as the cluster remembers them.
-func (f *Fleet) Lost() (names []string) {
-	for _, m := range f.members() {
-		if m.State == cluster.Dead {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
+func (f *Fleet) Lost() []string { return f.namesIn(cluster.Dead) }
 
 // Departed returns the names of the gateways that have shut down, as long as the cluster remembers them.
-func (f *Fleet) Departed() (names []string) {
+func (f *Fleet) Departed() []string { return f.namesIn(cluster.Left) }
+
+func (f *Fleet) namesIn(state cluster.State) (names []string) {
 	for _, m := range f.members() {
-		if m.State == cluster.Left {
+		if m.State == state {
 			names = append(names, m.Name)
 		}
 	}

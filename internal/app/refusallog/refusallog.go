@@ -59,16 +59,13 @@ func (l *Log) Run(ctx context.Context) {
 	defer saving.Wait()
 	isDue := make(chan struct{}, 1)
 	saving.Go(func() { l.keepSaving(ctx, isDue) })
-	for {
-		wait := backoff.UntilBeat(saveEvery)
-		due := time.Now().Add(wait)
-		if !backoff.SleepOrWake(ctx, wait, l.store.Crowded()) {
-			return
-		}
+	due := time.Now().Add(backoff.UntilBeat(saveEvery))
+	for backoff.SleepOrWake(ctx, time.Until(due), l.store.Crowded()) {
 		l.collect()
 		if time.Now().Before(due) {
 			continue
 		}
+		due = time.Now().Add(backoff.UntilBeat(saveEvery))
 		select {
 		case isDue <- struct{}{}:
 		default:

@@ -3,11 +3,12 @@ package gateway
 import (
 	"slices"
 
+	"weir/gateway/pool"
 	"weir/gateway/relay/tunnel"
 	"weir/gateway/request"
 )
 
-// This file decides which tunnels and event streams outlive a reload. Their access is checked separately, by judgeStream.
+// This file decides which streams outlive a reload or a drain. Their access is checked separately, by judgeStream.
 
 // carryStreamsOver moves the open streams to their listeners and routes in next, and ends those that have no route there.
 func (g *Gateway) carryStreamsOver(previous, next *Snapshot) {
@@ -36,6 +37,28 @@ func (g *Gateway) carryStreamsOver(previous, next *Snapshot) {
 		return !exists
 	}
 	g.tunnels.Farewell(isGone, next.Conf.ShutdownTimeout, tunnel.Reload)
+}
+
+// CloseStreams ends the tunnels, subscriptions and gRPC streams without a deadline that a pool has open to one server, as if a
+// reload had removed it. address may also be the endpoint's name. It returns their number and doesn't wait. A further call
+// affects only the streams that have opened since.
+func (g *Gateway) CloseStreams(poolName, address string) int {
+	return g.tunnels.CloseStreams(func(s pool.Server) bool {
+		return s.Pool == poolName && (s.Address == address || s.Name == address)
+	})
+}
+
+// OpenStreams returns how many streams CloseStreams would end, by the names of pools and then by the addresses of servers.
+// It includes streams that began under a pool's former name.
+func (g *Gateway) OpenStreams() map[string]map[string]int {
+	byPool := map[string]map[string]int{}
+	for s, n := range g.tunnels.CountByServer() {
+		if byPool[s.Pool] == nil {
+			byPool[s.Pool] = map[string]int{}
+		}
+		byPool[s.Pool][s.Address] += n
+	}
+	return byPool
 }
 
 // routeIndexes returns the position of each route in s.Conf by its name.

@@ -387,6 +387,7 @@ func (g *Gateway) Install(s *Snapshot) {
 	if previous != nil {
 		g.carryStreamsOver(previous, s)
 	}
+	g.tunnels.FollowServers(s.Pools.Servers(), s.Conf.ShutdownTimeout)
 	g.hub.RetainRoutes(slices.Collect(maps.Keys(routes)))
 	g.retainCells(s)
 	g.hub.RetainListeners(slices.Collect(maps.Keys(s.listeners)))

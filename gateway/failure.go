@@ -8,9 +8,12 @@ import (
 )
 
 // failure reports whether a request that has ended counts against its route, and why. What the gateway does on purpose
-// is no failure: limits, shedding, fixed responses and the end of an idle stream. Neither is an error that the cache or a fallback
-// has made good.
+// is no failure: limits, shedding, fixed responses and the end of a stream that is idle or has had its time. Neither is an error
+// that the cache or a fallback has made good.
 func (x *exchange) failure() (cause telemetry.Failure, failed bool) {
+	if x.relay.Ended.IsRoutine() {
+		return 0, false
+	}
 	switch x.relay.Outcome.Reason {
 	case verdict.Pass:
 		return telemetry.ErrorResponse, x.endedInError() && (x.visit.Sent || x.fromCache)

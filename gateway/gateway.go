@@ -216,9 +216,12 @@ func (g *Gateway) Run(ctx context.Context) {
 // Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving. Drain follows.
 func (g *Gateway) Leave() { g.clients.Leave() }
 
-// AwaitRequests waits until the requests that are running now have ended, or ctx ends. The gateway keeps serving. Tunnels and
-// event streams that their clients resume don't count.
-func (g *Gateway) AwaitRequests(ctx context.Context) { g.clients.AwaitRequests(ctx) }
+// AwaitRequests waits until the requests that are running now have ended, or ctx ends. The gateway keeps serving. Tunnels,
+// event streams that their clients resume and silent gRPC streams don't count.
+func (g *Gateway) AwaitRequests(ctx context.Context) {
+	g.tunnels.MarkQuietCalls()
+	g.clients.AwaitRequests(ctx)
+}
 
 // AwaitLull ends the open connections after their current requests, and reports whether Drain would cut none before ctx ends.
 // Call Leave before, and accept no connections meanwhile. The gateway can keep serving afterwards.
@@ -237,6 +240,7 @@ func (g *Gateway) Drain(ctx context.Context) (lost int) {
 	cancelCut := g.clients.CutResumableAfter(streamsCut)
 	defer cancelCut()
 	g.tunnels.Drain(min(max(0, time.Until(end)), streamsWindow))
+	g.tunnels.DrainCalls(max(0, time.Until(end)))
 	return g.clients.Drain(ctx)
 }
 

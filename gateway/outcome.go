@@ -37,6 +37,8 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 	case x.abandoned:
 		departure := outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Pool: x.poolName(), Detail: x.awaited()}
 		return outcome.Abandoned, x.blameCalls(departure)
+	case out.Ended.IsRoutine():
+		return outcome.Served, outcome.Cause{}
 	case out.Stalled >= leastStall && !x.isLongPoll():
 		return outcome.Failed, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Stalled, Pool: x.poolName()}
 	case out.Reason == verdict.Pass && isOwnResponse && out.Status >= http.StatusBadRequest && x.Route != nil:

@@ -93,7 +93,8 @@ func (x *exchange) record(end mono.Time) {
 	}
 	cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack
 	byShutdown := out.Reason == verdict.ClientGone && x.client.CutOff()
-	if cutOff || byShutdown || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
+	callFailed := out.Code.Known() && out.Code.ServerError() && !out.Ended.IsRoutine()
+	if cutOff || byShutdown || out.Status >= 500 || callFailed {
 		used.Errors = 1
 	}
 	x.bill.Record(&used)

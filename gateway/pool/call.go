@@ -36,7 +36,7 @@ func (v *Visit) setCallAt(p *Pool, isCall bool) {
 		v.extension = 0
 	}
 	v.isCall = isCall
-	wantsLonger := v.hasCallDeadline() && v.clientDue > v.latest()
+	wantsLonger := v.HasCallDeadline() && v.clientDue > v.latest()
 	if !wantsLonger || !p.behavior.CallsExtendTimeout || v.Overrides.boundsHead() {
 		return
 	}
@@ -46,12 +46,12 @@ func (v *Visit) setCallAt(p *Pool, isCall bool) {
 	v.extension = v.Due.Sub(v.Begun)
 }
 
-// hasCallDeadline reports whether the endpoint gets clientDue as the deadline of a gRPC call.
-func (d *Deadline) hasCallDeadline() bool { return d.isCall && d.TimeoutField == http1.GRPCTimeout }
+// HasCallDeadline reports whether the endpoint gets clientDue as the deadline of a gRPC call.
+func (d *Deadline) HasCallDeadline() bool { return d.isCall && d.TimeoutField == http1.GRPCTimeout }
 
 // callExpired reports whether the deadline of a gRPC call has passed. A stream may reach it long after Due.
 func (d *Deadline) callExpired(now mono.Time) bool {
-	return d.hasCallDeadline() && now.Add(deadlineSlack) >= d.clientDue
+	return d.HasCallDeadline() && now.Add(deadlineSlack) >= d.clientDue
 }
 
 // OpenCallDue returns when a gRPC call ends if its client is still sending, and no response has begun. 0 is never.

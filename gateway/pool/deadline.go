@@ -57,7 +57,7 @@ func (d *Deadline) TimeoutName() string {
 // read as "no limit".
 func (d *Deadline) AddTimeout(h *http1.Head, now mono.Time) {
 	due := d.Due
-	if d.hasCallDeadline() { // Due is only for the response head, but the endpoint would end the whole call then.
+	if d.HasCallDeadline() { // Due is only for the response head, but the endpoint would end the whole call then.
 		due = d.clientDue
 	}
 	left := max(time.Millisecond, due.Sub(now))

@@ -67,7 +67,11 @@ func (r *Relay) lookAtUpload() {
 	w := &r.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.upload.end() == mono.Never {
+	if w.upload.end() != mono.Never {
+		return
+	}
+	r.watchCall(w.upload)
+	if !r.Visit.Preemptible { // Another request may take a preemptible one's permit at any time.
 		r.Visit.BecomeStream(mono.Now()) // under the lock on purpose: it keeps the relay's goroutine inside roundTrip
 	}
 }

@@ -84,6 +84,7 @@ type transfer struct {
 	reader   *recode.Coder // holds the body from ReadAhead, unless that is small
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
+	call     callStream
 
 	file     *spool.File // holds a buffered body that is too long for memory
 	wasPaced bool        // Buffer has waited for the body's bandwidth
@@ -102,7 +103,7 @@ type Outcome struct {
 	WebCode       grpc.Code      // of an endpoint's gRPC-Web response
 	Reason        verdict.Reason // why the client did not get its pool's whole response
 	Cause         verdict.Cause  // finer reason, or 0
-	WentIdle      bool           // a stream that had begun reached its idle timeout or lifetime
+	WentIdle      bool           // a stream that had begun reached its idle timeout
 	Failure       string         // who broke the response off, and why
 	ConnectTime   time.Duration  // how long the last attempt waited for a new connection
 	Stalled       time.Duration  // how long a body that is no stream had been silent when its client left
@@ -376,8 +377,6 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
 		if isOpenCall {
 			c.LimitEachMessage(rest)
-		}
-		if isOpenCall && !v.Preemptible { // Another request may take a preemptible one's permit at any time.
 			r.watchUpload()
 			defer r.unwatchUpload()
 		}
@@ -458,6 +457,8 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 		v := lostPermit[why]
 		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
 		r.Ended = why
+	} else if r.call.isEnding() {
+		result = r.refuseEndedCall(result)
 	}
 	return result, err
 }
@@ -492,6 +493,7 @@ func (r *Relay) detach() *upstream.Conn {
 	if r.upload != nil {
 		r.stopUpload()
 	}
+	r.unwatchCall()
 	if r.feed != nil {
 		r.feed.End()
 	}

@@ -153,10 +153,11 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 		r.feed = r.startFeed()
 		r.Visit.BecomeStream(r.Visit.HeadAt)
 	}
-	if r.relaysCall() {
-		r.Client.AllowSlowReading()
+	isCall := r.relaysCall()
+	if isCall {
+		r.beginCallResponse()
 	}
-	mayBeStream := r.relaysCall() || r.web != nil
+	mayBeStream := isCall || r.web != nil
 	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.
 		r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, &r.conn.Conn)
 	}
@@ -164,6 +165,10 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 	for {
 		if r.permit.Lost() != tunnel.NotEnded {
 			r.cut(conn.ErrAborted, false)
+			return
+		}
+		if r.call.hasEnded() {
+			r.sendCallEnd()
 			return
 		}
 		piece, err := body.NextHere()
@@ -186,7 +191,11 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 				mayBeStream = false
 				r.Visit.BecomeStream(mono.Now())
 			}
-			piece, err = r.awaitPiece()
+			if isCall {
+				piece, err = r.awaitCallPiece()
+			} else {
+				piece, err = r.awaitPiece()
+			}
 		}
 		if r.feed != nil {
 			r.MessagesOut += r.feed.Count(piece)
@@ -205,9 +214,14 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 			r.Client.CloseAfter()
 			r.finish(&noTrailers)
 			return
+		case err != nil && err != errClientLeft && r.call.hasEnded():
+			continue
 		case err != nil:
 			r.cut(err, err == errClientLeft)
 			return
+		}
+		if isCall {
+			piece = r.call.take(piece)
 		}
 		r.Visit.CallPiece()
 		if r.web != nil {
@@ -402,6 +416,8 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Ended = r.permit.Lost()
 		v := lostPermit[r.Ended]
 		r.endBy(v)
+	case r.call.isEnding(): // Its last message or its status did not get through.
+		r.noteCallEnd()
 	case r.held.starved:
 		r.Bill.Ending = cmp.Or(r.Bill.Ending, cost.ClientLeft) // Reading slowly must not make a call free.
 		r.endBy(verdict.NoMemory)
@@ -413,6 +429,8 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Reason, r.Failure = verdict.ClientGone, "gateway: shutdown_timeout expired"
 	case byClient:
 		r.Reason, r.Failure = verdict.ClientGone, "client: "+err.Error()
+	case errors.Is(err, os.ErrDeadlineExceeded) && r.exceedsLifetime():
+		r.Ended = tunnel.Lifetime
 	default:
 		r.Visit.CallCut(err)
 		r.Reason, r.Failure = verdict.UpstreamError, "upstream: "+err.Error()
@@ -455,6 +473,12 @@ func (r *Relay) exceedsTotal() bool {
 	return total > 0 && mono.Now() >= r.Visit.Begun.Add(r.Download.Waited+total)
 }
 
+// exceedsLifetime reports whether the route's max_lifetime applies to the response, and has passed.
+func (r *Relay) exceedsLifetime() bool {
+	lifetime := r.route.Conf.Stream.MaxLifetime
+	return lifetime > 0 && r.conn.Body.Left() < 0 && mono.Now() >= r.Visit.HeadAt.Add(lifetime)
+}
+
 // setReadDeadline applies the timeouts of route and pool to the next read of the response body. If due is not 0, it applies too.
 func (r *Relay) setReadDeadline(due mono.Time) {
 	v := r.Visit
@@ -470,7 +494,7 @@ func (r *Relay) setReadDeadline(due mono.Time) {
 	if r.feed != nil {
 		r.feed.ReadBy(due)
 	} else {
-		if r.conn.Body.Left() < 0 {
+		if r.conn.Body.Left() < 0 && r.call.watch == nil { // A gRPC stream's watch ends it between two messages.
 			within(stream.MaxLifetime, v.HeadAt)
 		}
 		r.conn.ReadBy(due)

@@ -10,7 +10,7 @@ import (
 )
 
 func (r *Relay) place() tunnel.Place {
-	return tunnel.Place{Listener: r.Client.Listener.Name, Route: r.route.Conf.Name}
+	return tunnel.Place{Listener: r.Client.Listener.Name, Route: r.route.Conf.Name, Server: r.Visit.Server()}
 }
 
 // tunnel sends the 101, and then relays bytes both ways until the tunnel ends.

@@ -63,6 +63,10 @@ type Conn struct {
 // HTTP2 reports whether c is an HTTP/2 stream.
 func (c *Conn) HTTP2() bool { return c.stream != nil }
 
+// WroteAt returns when the last Write or End on an HTTP/2 stream returned. It is 0 before the first, and mono.Never during one.
+// Any goroutine may call it.
+func (c *Conn) WroteAt() mono.Time { return mono.Time(c.stream.wroteAt.Load()) }
+
 // CountBuffer makes an HTTP/2 stream count the unread response body with hold, until Release.
 func (c *Conn) CountBuffer(hold budget.Hold) {
 	if c.stream != nil {

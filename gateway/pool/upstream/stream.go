@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"weir/internal/base/mono"
 	"weir/internal/net/conn"
 	"weir/internal/net/grpc"
 	"weir/internal/net/h2"
@@ -23,7 +24,8 @@ type stream struct {
 	left    int64         // unsent bytes of a request body of known length; otherwise negative
 	sending chan struct{} // closed when sendRest's goroutine is done; nil if there is none
 
-	resumable atomic.Bool // cutRead leaves the stream open; see Conn.AllowResume
+	resumable atomic.Bool  // cutRead leaves the stream open; see Conn.AllowResume
+	wroteAt   atomic.Int64 // see Conn.WroteAt
 
 	protocol string // of the requested tunnel, or empty
 	key      string // its Sec-WebSocket-Key
@@ -35,6 +37,7 @@ func (s *stream) begin(c *h2.Client, secure bool) {
 	s.Renew()
 	s.secure, s.refused, s.sending, s.protocol = secure, nil, nil, ""
 	s.resumable.Store(false)
+	s.wroteAt.Store(0)
 }
 
 // cutRead ends a read that has timed out or was aborted.
@@ -119,6 +122,7 @@ func (s *stream) write(piece []byte, trailers *http1.Head, end bool) error {
 	if err != nil {
 		return err
 	}
+	s.wroteAt.Store(int64(mono.Never))
 	if s.sending != nil {
 		<-s.sending
 	}
@@ -129,6 +133,7 @@ func (s *stream) write(piece []byte, trailers *http1.Head, end bool) error {
 		err = s.call.WriteData(piece, s.left == 0)
 	}
 	s.call.Flush()
+	s.wroteAt.Store(int64(mono.Now()))
 	return s.EndWrite(err)
 }
 

@@ -1,4 +1,4 @@
-// Package tunnel runs long-lived exchanges: upgraded connections such as WebSockets, and event streams.
+// Package tunnel runs long-lived exchanges: upgraded connections such as WebSockets, event streams and gRPC streams.
 //
 // It counts their bytes and messages, and ends them politely on a timeout, a reload or a shutdown. A WebSocket gets a Close frame
 // between two frames, never inside one. Endings are spread over time so that clients don't all reconnect at once.
@@ -6,11 +6,11 @@
 package tunnel
 
 import (
-	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"weir/gateway/pool"
 	"weir/internal/base/lane"
 	"weir/internal/base/mono"
 )
@@ -25,6 +25,8 @@ const (
 	Lifetime
 	Shutdown
 	Reload
+	Removed // a reload has removed its server
+	Drained // the operator has closed its server's streams
 	Revoked // see Permit
 	Blocked // likewise
 )
@@ -35,6 +37,8 @@ var endings = [...]struct{ word, reason string }{
 	Lifetime: {"lifetime", "maximum lifetime reached"},
 	Shutdown: {"shutdown", "going away"},
 	Reload:   {"reload", "configuration changed"},
+	Removed:  {"removed", "configuration changed"},
+	Drained:  {"drained", "the server is being drained"},
 	Revoked:  {"revoked", "the caller no longer has access to this route"},
 	Blocked:  {"blocked", "blocked by the operator"},
 }
@@ -42,8 +46,21 @@ var endings = [...]struct{ word, reason string }{
 // String returns the word for the access log. It is empty for NotEnded.
 func (e Ending) String() string { return endings[e].word }
 
-// Place is where a tunnel or an event stream came in.
-type Place struct{ Listener, Route string }
+// Reason returns the text that the client gets.
+func (e Ending) Reason() string { return endings[e].reason }
+
+// IsRoutine reports whether the gateway has ended a healthy stream on purpose, and expects its client to reconnect.
+func (e Ending) IsRoutine() bool {
+	return e == Lifetime || e == Shutdown || e == Reload || e == Removed || e == Drained
+}
+
+// Place is where a stream came in, and where it leads.
+type Place struct {
+	Listener, Route string
+	Server          pool.Server
+}
+
+func everywhere(Place) bool { return true }
 
 // Registry tracks open tunnels and event streams. It is safe for concurrent use once OnPanic is set.
 type Registry struct {
@@ -51,9 +68,16 @@ type Registry struct {
 	OnPanic func(where string, value any)
 
 	mu       sync.Mutex
-	open     [2]map[member]Place // by kind
+	open     [3]map[member]Place // by kind
 	draining bool
-	lateEnd  [2]mono.Time // by kind: the end of those that start during a drain
+	lateEnd  [3]mono.Time // by kind: the end of those that start during a drain
+
+	lastCall   notice // for the gRPC streams that start during a drain
+	marksQuiet bool   // see MarkQuietCalls
+
+	servers     *pool.Servers // nil before FollowServers
+	callTimeout time.Duration // see FollowServers
+	dismissed   map[member]dismissal
 
 	permits [lane.Max]permitSet
 }
@@ -61,6 +85,7 @@ type Registry struct {
 // The kinds of members.
 const (
 	tunnels = iota
+	calls
 	feeds
 )
 
@@ -72,34 +97,59 @@ type member interface {
 // farewellRate is how many clients per second are told to leave. They reconnect at once, here or elsewhere.
 const farewellRate = 500
 
+// longestFarewell bounds the time that the windows divide. shutdown_timeout may be minutes long, for the sake of other responses.
+const longestFarewell = 30 * time.Second
+
 // windows says in which part of the available time each kind ends. Event streams go later: their clients lose nothing by staying,
 // and some finish by themselves meanwhile.
-var windows = [...]struct{ from, to float64 }{tunnels: {0, 0.6}, feeds: {0.75, 0.9}}
+var windows = [...]struct{ from, to float64 }{tunnels: {0, 0.6}, calls: {0, 0.6}, feeds: {0.75, 0.9}}
 
 func portion(d time.Duration, share float64) time.Duration { return time.Duration(float64(d) * share) }
 
-// Farewell ends everything at the places that are gone, at random moments within the given time. It does not wait.
+// Farewell ends everything at the places that are gone, at random moments within the given time. A busy gRPC stream gets all
+// of that time. It does not wait.
 func (r *Registry) Farewell(gone func(Place) bool, within time.Duration, why Ending) {
-	for kind, w := range windows {
-		r.mu.Lock()
-		leaving := maps.Clone(r.open[kind])
-		r.mu.Unlock()
-		maps.DeleteFunc(leaving, func(_ member, p Place) bool { return !gone(p) })
-		begin := mono.Now().Add(portion(within, w.from))
-		spread := max(1, min(time.Duration(len(leaving))*time.Second/farewellRate, portion(within, w.to-w.from)))
-		for m := range leaving {
-			m.leaveBy(begin.Add(rand.N(spread)), why)
+	for kind := range windows {
+		r.farewell(kind, gone, within, why)
+	}
+}
+
+func (r *Registry) farewell(kind int, gone func(Place) bool, within time.Duration, why Ending) {
+	leaving, w := r.membersAt(kind, gone), windows[kind]
+	span := min(within, longestFarewell)
+	begin := mono.Now().Add(portion(span, w.from))
+	spread := max(1, min(time.Duration(len(leaving))*time.Second/farewellRate, portion(span, w.to-w.from)))
+	for _, m := range leaving {
+		at := begin.Add(rand.N(spread))
+		if c, isCall := m.(*Call); isCall {
+			c.give(notice{why: why, ifQuietAt: at, latest: at.Add(within)})
+		} else {
+			m.leaveBy(at, why)
 		}
 	}
 }
 
+// membersAt returns the open members of a kind whose places match. matches must not block.
+func (r *Registry) membersAt(kind int, matches func(Place) bool) (found []member) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m, p := range r.open[kind] {
+		if matches(p) {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
 // Drain is Farewell for a shutdown. Tunnels that start later end at once, and such event streams end last.
+// DrainCalls does the same for gRPC streams.
 func (r *Registry) Drain(within time.Duration) {
 	now := mono.Now()
 	r.mu.Lock()
 	r.draining, r.lateEnd[tunnels], r.lateEnd[feeds] = true, now, now.Add(portion(within, windows[feeds].to))
 	r.mu.Unlock()
-	r.Farewell(func(Place) bool { return true }, within, Shutdown)
+	r.farewell(tunnels, everywhere, within, Shutdown)
+	r.farewell(feeds, everywhere, within, Shutdown)
 }
 
 // Counts returns how many tunnels and event streams are open.
@@ -114,10 +164,17 @@ func (r *Registry) add(kind int, m member, p Place) {
 	if r.open[kind] == nil {
 		r.open[kind] = map[member]Place{}
 	}
+	p.Server = r.followServerLocked(m, p.Server)
 	r.open[kind][m] = p
 	draining, end := r.draining, r.lateEnd[kind]
+	lastCall, marksQuiet := r.lastCall, r.marksQuiet
 	r.mu.Unlock()
-	if draining {
+	switch c, isCall := m.(*Call); {
+	case isCall && lastCall.why != NotEnded:
+		c.give(lastCall)
+	case isCall && marksQuiet:
+		c.markOnceQuiet()
+	case !isCall && draining:
 		m.leaveBy(end, Shutdown)
 	}
 }
@@ -126,6 +183,7 @@ func (r *Registry) remove(kind int, m member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.open[kind], m)
+	r.cancelDismissalLocked(m)
 }
 
 // shield, when deferred, recovers a panic, reports it and calls then.

@@ -10,7 +10,7 @@ import (
 // Relocate gives the open tunnels and streams their places in a new configuration. listeners maps former names to new ones. route
 // gets a copy of a request with the name of its former route, and returns the new name. Like a [Judge], it must not wait.
 func (r *Registry) Relocate(rules *request.Rules, listeners map[string]string, route func(*request.Request, string) string) {
-	feedOf := r.feedsByEndpoint()
+	feedOf, callOf := r.feedsByEndpoint(), r.callsByPermit()
 	again := request.Blank(rules, "GET", 0)
 	relocate := func(p *Permit) {
 		p.mu.Lock()
@@ -24,11 +24,13 @@ func (r *Registry) Relocate(rules *request.Rules, listeners map[string]string, r
 		p.save(again)
 
 		kind, m := tunnels, p.tunnel
-		if m == nil {
+		if c := callOf[p]; c != nil {
+			kind, m = calls, c
+		} else if m == nil {
 			kind, m = feeds, feedOf[p.endpoint]
 		}
 		if was, isOpen := r.placeOf(kind, m); isOpen {
-			r.move(kind, m, Place{Listener: p.listener, Route: route(again, was.Route)})
+			r.move(kind, m, Place{Listener: p.listener, Route: route(again, was.Route), Server: was.Server})
 		}
 	}
 	for _, p := range r.heldPermits() {
@@ -42,6 +44,14 @@ func (r *Registry) feedsByEndpoint() map[*conn.Conn]member {
 	all := make(map[*conn.Conn]member, len(r.open[feeds]))
 	for m := range r.open[feeds] {
 		all[m.(*Feed).endpoint] = m
+	}
+	return all
+}
+
+func (r *Registry) callsByPermit() map[*Permit]member {
+	all := map[*Permit]member{}
+	for _, m := range r.membersAt(calls, everywhere) {
+		all[m.(*Call).permit] = m
 	}
 	return all
 }

@@ -38,6 +38,19 @@ func (s *Scanner) Scan(p []byte) {
 	}
 }
 
+// FinishMessage is Scan, but stops at the end of the current message. It returns how many bytes it took: 0 between two messages.
+func (s *Scanner) FinishMessage(p []byte) (n int) {
+	for n < len(p) && s.InMessage() {
+		step := 1
+		if s.prefix == prefixLen {
+			step = int(min(int64(len(p)-n), int64(s.left)))
+		}
+		s.Scan(p[n : n+step])
+		n += step
+	}
+	return n
+}
+
 // Longest returns the greatest length that a message has announced.
 func (s *Scanner) Longest() int64 { return int64(s.longest) }
 

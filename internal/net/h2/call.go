@@ -203,11 +203,11 @@ func (k *Call) cancelLocked() {
 }
 
 // awaitLocked counts a reset stream as open until a ping proves that the server has seen the reset. The server may still be working on
-// it, and would take more streams for an attack.
+// it, and would take more streams for an attack. Without a ping to spare, the stream is free at once.
 func (c *Client) awaitLocked() {
-	if c.unheard++; !c.asked {
-		c.asked = true
-		c.pingLocked(resetPing)
+	c.asked = c.asked || c.pingLocked(resetPing, mono.Now())
+	if c.asked {
+		c.unheard++
 	}
 }
 

@@ -46,6 +46,7 @@ type Client struct {
 	asked    bool      // a ping that says that it does is under way
 	patient  bool      // no such ping before it says something on a stream
 	trails   []*trail  // oldest first
+	pings    pingBudget
 }
 
 // Reasons why a request was not sent. It can safely be sent elsewhere, whatever its method.
@@ -69,8 +70,7 @@ const (
 	resetPing = "weirdone"
 )
 
-// quietSteps is the factor by which the ping interval grows while only ping replies arrive, up to quietMost times Quiet. gRPC servers
-// close a connection at the third needless ping within five minutes of the previous one.
+// quietSteps is the factor by which the ping interval grows while only ping replies arrive, up to quietMost times Quiet.
 const (
 	quietSteps = 4
 	quietMost  = 24
@@ -83,6 +83,7 @@ func NewClient(nc net.Conn, o *ClientOptions) *Client {
 	c.begin(nc, nil, c)
 	c.gate = newFloodgate(1, o.ControlFrames, c.began)
 	c.gate.client = true
+	c.pings.last = c.began
 	c.greet(Preface, setting{settingPush, 0}, setting{settingWindow, streamWindow}, setting{settingHeadSize, uint32(o.Limits.Bytes)})
 	return c
 }
@@ -195,9 +196,7 @@ func (c *Client) arm() error {
 		return errDone
 	}
 	now := mono.Now()
-	if c.stirred {
-		c.stirred, c.patient, c.quiet = false, false, c.o.Quiet
-	}
+	c.noteActivityLocked()
 	if c.in.took {
 		if c.in.took, c.silent, c.probe = false, 0, 0; c.running > 0 {
 			c.silent = now
@@ -225,8 +224,7 @@ func (c *Client) arm() error {
 			due = min(due, end)
 			break
 		}
-		c.pingLocked(probePing)
-		c.probe = now
+		c.probeLocked(now)
 		c.quiet = min(c.quiet*quietSteps, c.o.Quiet*quietMost)
 		due = min(due, now.Add(c.o.Dead))
 		c.kickLocked()
@@ -241,15 +239,10 @@ func (c *Client) rang() {
 	c.mu.Unlock()
 }
 
-func (c *Client) pingLocked(data string) {
-	c.out = append(appendHeader(c.roomLocked(), len(data), framePing, 0, 0), data...)
-}
-
 func (c *Client) heardLocked(data []byte) bool {
+	c.noteActivityLocked() // It came before the reply, so it can't excuse this ping.
+	c.pings.noteReply()
 	if string(data) == resetPing && c.asked {
-		if c.stirred { // before the ping
-			c.stirred, c.quiet = false, c.o.Quiet
-		}
 		c.asked, c.unheard, c.patient = false, 0, true
 		return true
 	}

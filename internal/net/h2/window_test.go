@@ -2,7 +2,10 @@ package h2
 
 import (
 	"bytes"
+	"io"
+	"sync"
 	"testing"
+	"time"
 
 	"weir/internal/base/budget"
 	"weir/internal/base/mono"
@@ -139,5 +142,59 @@ func TestStalledStreamsLeaveTheConnectionItsWindow(t *testing.T) {
 	p.WriteData(1, true, []byte("hello"))
 	if got := p.fate(1); got != "end" {
 		t.Errorf("a POST beside 32 stalled uploads gets %s, want its response", got)
+	}
+}
+
+// The streams here hold more than either end's connection window. Both ends are real, so each obeys the other's windows.
+func TestManyPausedStreamsHoldUpNoOther(t *testing.T) {
+	const paused = clientWindow/streamWindow + 44
+	window := make([]byte, streamWindow)
+	o := options()
+	o.Streams = paused + 1
+	resume := make(chan struct{})
+	var filled sync.WaitGroup
+	filled.Add(paused)
+	o.Handle = func(s *Stream) {
+		s.WriteHead(response(200), false)
+		if s.id < 2*paused {
+			s.WriteData(window, false)
+			s.Flush()
+			filled.Done()
+			<-resume
+		}
+		n, _ := io.Copy(io.Discard, s)
+		s.WriteData(make([]byte, n), true)
+		s.Flush()
+	}
+	server, client := pair(t)
+	start(t, o, server)
+	co := clientOptions()
+	co.Streams = o.Streams
+	c := serveFar(t, client, co)
+	if err := c.Ready(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	upload := func(body []byte) *Call {
+		k := asks(t, c, "POST", false)
+		t.Cleanup(k.Close)
+		k.WriteData(body, true)
+		k.Flush()
+		return k
+	}
+
+	var calls []*Call
+	for range paused {
+		calls = append(calls, upload(window))
+	}
+	filled.Wait()
+	const long = clientWindow + connWindow
+	if n, err := io.Copy(io.Discard, upload(make([]byte, long))); n != long || err != nil {
+		t.Errorf("beside the paused streams, another got %d bytes and %v, want %d", n, err, long)
+	}
+	close(resume)
+	for _, k := range calls {
+		if n, err := io.Copy(io.Discard, k); n != 2*streamWindow || err != nil {
+			t.Fatalf("after its pause, a stream got %d bytes and %v, want %d", n, err, 2*streamWindow)
+		}
 	}
 }

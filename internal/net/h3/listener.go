@@ -136,8 +136,9 @@ func (l *Listener) Serve(log *slog.Logger) error {
 
 func (l *Listener) quicConfig(*quic.ClientInfo) (*quic.Config, error) {
 	o := l.opts.Load()
-	// The connection has credit for all its streams, so that stalled uploads hold up no other request.
-	credit := uint64(o.Streams+1) * maxStreamWindow
+	// The connection has credit for all its streams, so that stalled uploads hold up no other request. quic-go returns credit only
+	// once a quarter of it has been read, so full streams must leave that much.
+	credit := uint64(o.Streams+1) * maxStreamWindow * 4 / 3
 	return &quic.Config{
 		Allow0RTT:                      false, // early data can be replayed
 		InitialPacketSize:              initialPacketSize,

@@ -43,3 +43,16 @@ func TestWindowIsCountedOrPaced(t *testing.T) {
 		}
 	}
 }
+
+// quic-go sends MAX_DATA only after a quarter of the connection's window has been read.
+func TestFullStreamsLeaveEnoughCreditForAnUpdate(t *testing.T) {
+	for _, streams := range []int{1, 100, 10_000} {
+		var l Listener
+		l.opts.Store(&Options{Streams: streams})
+		conf := must(l.quicConfig(nil))
+		free := conf.InitialConnectionReceiveWindow - uint64(streams-1)*conf.MaxStreamReceiveWindow
+		if quarter := conf.MaxConnectionReceiveWindow / 4; free <= quarter {
+			t.Errorf("with all but one of %d streams full, %d bytes of credit are free, want more than %d", streams, free, quarter)
+		}
+	}
+}

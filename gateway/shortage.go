@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/gateway/client"
 	"weir/gateway/verdict"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
@@ -37,6 +38,9 @@ func (f *fileWatch) areComing() bool {
 
 // Shortages returns the gateway's own resources for lack of which it has just refused or cut requests.
 func (g *Gateway) Shortages() []shortage.Report { return g.shortages.Current(mono.Now()) }
+
+// FullConns returns the listeners with client connections that stay at limits.streams.
+func (g *Gateway) FullConns() []client.FullConns { return g.clients.FullConns() }
 
 // RequestMemory returns the bytes that requests hold, and their budget.
 func (g *Gateway) RequestMemory() (held, limit int64) { return g.memory.Held(), g.memory.Limits().All }

@@ -71,6 +71,8 @@ func (s *Server) serveStream(sess *session, c *channel) {
 	if st.IsGone() {
 		return
 	}
+	sess.streams.enter(sess.listener.Limits.Streams)
+	defer sess.streams.leave(sess.listener.Limits.Streams)
 	st.Renew()
 	c.nc = sess.nc
 	c.listener = sess.listener

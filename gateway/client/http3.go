@@ -54,6 +54,8 @@ func (s *Server) serveQUICStream(sess *session, st *h3.Stream, headerGrace time.
 			s.opts.Log.Error("panic while serving an HTTP/3 stream", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 		}
 	}()
+	sess.streams.enter(sess.listener.Limits.Streams)
+	defer sess.streams.leave(sess.listener.Limits.Streams)
 	c := &channel{nc: sess.nc, listener: sess.listener, number: 1}
 	c.stream = quicStream{Stream: st, conn: &c.Conn}
 	c.Conn.Conn = st

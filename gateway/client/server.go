@@ -56,6 +56,7 @@ type session struct {
 	listener  *Listener  // as it was when the connection began
 	sweeps    int        // number of sweeps since Leave; owned by the sweep
 	part      *tablePart // its place in the server's table
+	streams   occupancy
 }
 
 // New returns a server without listeners.

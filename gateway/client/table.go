@@ -1,6 +1,8 @@
 package client
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -68,6 +70,16 @@ func (t table) sessionsLocked(yield func(*session) bool) {
 			}
 		}
 	}
+}
+
+// sessions returns all sessions. It locks one part at a time.
+func (t table) sessions() (all []*session) {
+	for i := range t {
+		t[i].mu.Lock()
+		all = slices.AppendSeq(all, maps.Keys(t[i].sessions))
+		t[i].mu.Unlock()
+	}
+	return all
 }
 
 func (t table) isEmptyLocked() bool {

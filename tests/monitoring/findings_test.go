@@ -269,3 +269,31 @@ routes:
 		return want.MatchString(w.Printed("status"))
 	})
 }
+
+func TestStatusNoticesAConnectionAtItsLimitOfStreams(t *testing.T) {
+	t.Parallel()
+	end := make(chan struct{})
+	up := harness.Serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		http.NewResponseController(w).Flush()
+		select {
+		case <-end:
+		case <-r.Context().Done():
+		}
+	})
+	w := harness.Start(t, harness.Base+`
+listeners: [{name: web, address: "@web", limits: {streams: 3}}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+routes: [{name: all, pool: up}]
+`, map[string]string{"up": up.Addr})
+	client := harness.H2(t)
+	for range 3 {
+		resp, err := client.Get(w.URL("/"))
+		harness.NoError(t, err)
+		defer resp.Body.Close()
+	}
+	const notice = "listener web has 1 connection at limits.streams"
+	harness.Eventually(t, 30*time.Second, "the status has the notice", w.StatusShows(notice))
+	close(end)
+	w.AwaitStatus(notice, false)
+}

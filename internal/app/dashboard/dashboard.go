@@ -81,7 +81,7 @@ func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	conditions := alerts.WithRecent(d.from.Conditions(), d.from.Outages(), time.Now())
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(conditions)}
-	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.shortWaits(), d.orphanCalls(), d.routeNotices(), d.warnings())
+	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.shortWaits(), d.fullConns(), d.orphanCalls(), d.routeNotices(), d.warnings())
 	h.AutoDigests = active.AutoDigests()
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())

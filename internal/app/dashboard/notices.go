@@ -32,6 +32,14 @@ func (d *Dashboard) shortWaits() (all []alerts.Held) {
 	return all
 }
 
+// fullConns returns the listeners with client connections that stay at limits.streams.
+func (d *Dashboard) fullConns() (all []alerts.Held) {
+	for _, f := range d.from.Gateway.FullConns() {
+		all = append(all, held(finding.StreamsFull, "streams_full/"+f.Listener, alerts.Labels{"listener": f.Listener}, f.Summary()))
+	}
+	return all
+}
+
 // orphanCalls returns a condition if most service calls inherit nothing.
 func (d *Dashboard) orphanCalls() []alerts.Held {
 	summary := d.from.Gateway.OrphanCalls()

@@ -124,6 +124,10 @@ var (
 		Name: "refusing", Title: "Listener [{listener}] is refusing its clients",
 		Severity: Notice, Area: "pools", Page: "routes",
 	})
+	StreamsFull = declare(Kind{
+		Name: "streams_full", Title: "Listener [{listener}] has a client at its limit of streams",
+		Severity: Notice, Area: "pools", Page: "routes",
+	})
 	PathRefusing = declare(Kind{
 		Name: "path_refusing", Title: "Route [{route}] has a path that refuses its clients",
 		Severity: Notice, Area: "pools", Page: "routes",

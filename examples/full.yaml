@@ -466,6 +466,7 @@ routes:                         # the first match wins; weir explain shows which
     #omit_stream_options: true  # with api: openai, for servers that reject stream_options
     #on_disconnect: finish      # if a client leaves, finish reads a response that has its cost, and cancel stops the server
     #buffer_requests: true      # overrides the pool's buffer_requests
+    #upgrades: [SPDY/3.1, tcp]  # protocols that become tunnels even with a version or a small request body (docs/streams.md)
     #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/paths.md)
     ignore_body: false          # if true, limits and usage don't read the body, so it need not be JSON
     #guards_of: [staff]         # other routes whose auth, allow and deny a request must pass too

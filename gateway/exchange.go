@@ -102,6 +102,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.Listener = c.Listener.Name
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
+	r.UpgradeIfListed = c.UpgradeIfListed
 	g.openClaim(x)
 	if t := &x.snapshot.lean.Conf.Telemetry.Tracing; t.OTLP != "" {
 		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0
@@ -301,6 +302,9 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	}
 	if v.Pool != nil {
 		e.Pool = v.Pool.Name
+	}
+	if r.Head.UpgradeOpt && !r.Upgrade && v.Tries > 0 {
+		e.IgnoredUpgrade = r.UpgradeProtocol()
 	}
 	if r.Caller.Proof != request.NotAsked || r.Caller.IsFromProxy {
 		x.describeCaller(e)

@@ -183,6 +183,7 @@ func (x *exchange) rebuildRequest() verdict.Verdict {
 	d.conn = tls.Conn{Remote: r.Conn.Remote, Local: r.Conn.Local, Secure: r.HTTPS}
 	r.Head, r.Conn = &d.head, &d.conn
 	r.Upgrade = false
+	r.UpgradeIfListed = false
 	r.Bodiless = false // it is unknown, so no preflight passes for having none
 
 	if v := r.ReadTarget(); v.Refuses() {

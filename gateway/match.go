@@ -115,6 +115,9 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	default:
 		left, counts := r.MaxForwards()
 		m.LastHop = counts && left == 0
+		if r.UpgradeIfListed && m.Route.Conf.ListsUpgrade(r.UpgradeProtocol()) {
+			r.Upgrade = true
+		}
 		if m.Route.newPathGuard != nil {
 			v = m.judgeNewPath(r)
 		}

@@ -54,7 +54,7 @@ func (g *Gateway) installMemory(s *Snapshot) {
 // openClaim counts what an HTTP/2 or HTTP/3 client sends before the gateway reads it.
 func (g *Gateway) openClaim(x *exchange) {
 	c := x.client
-	x.countsStream = c.HTTP2 && (x.relay.MayBufferUpload() || c.Upgrade)
+	x.countsStream = c.HTTP2 && (x.relay.MayBufferUpload() || c.MayUpgrade())
 	if x.countsStream {
 		x.claim.Open(g.unrouted, budget.Forced)
 		c.CountBuffer(x.relay.Memory, false)

@@ -89,7 +89,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		}
 	}
 	if listener.VirtualHosts != nil {
-		if v = listener.AdmitHost(req.Conn.ServerName, req.Host()); v.Refuses() {
+		if v = x.client.AdmitHost(req.Host()); v.Refuses() {
 			return v
 		}
 	}

@@ -110,6 +110,28 @@ func (h *virtualHost) pick(hello *stdtls.ClientHelloInfo, now time.Time) *stdtls
 	return pick(h.certs, &nameless, now)
 }
 
+// SharesCertificate reports whether host's virtual host has a certificate in common with the one that the connection's SNI selects.
+// The certificates may come from different files. It is false for QUIC, and on a listener without virtual hosts.
+func (c *Conn) SharesCertificate(host string) bool {
+	if c.mux == nil || !c.Secure {
+		return false
+	}
+	o := c.mux.opts.Load()
+	return o.TLS != nil && o.frontend().shareCertificate(c.ServerName, host)
+}
+
+func (f *frontend) shareCertificate(a, b string) bool {
+	if f.index == nil {
+		return false
+	}
+	first, second := f.index.Find(a), f.index.Find(b)
+	return first != vhost.None && second != vhost.None && slices.ContainsFunc(f.hosts[first].certs, f.hosts[second].has)
+}
+
+func (h *virtualHost) has(cert *stdtls.Certificate) bool {
+	return slices.ContainsFunc(h.certs, func(own *stdtls.Certificate) bool { return own.Leaf.Equal(cert.Leaf) })
+}
+
 // scope identifies everything that a full handshake has checked. A session is resumed only within the scope that it began in.
 func (a clientAuth) scope(listener, host string) digest {
 	return sha256.Sum256(fmt.Appendf(nil, "%d %x %q %q", a.mode, a.ca.sum, listener, host))

@@ -52,6 +52,8 @@ type current struct {
 	Refusal   verdict.Verdict // if it refuses, the request must not be served
 	Malformed bool            // the head was bad or late, and Head is empty
 
+	UpgradeIfListed bool // Upgrade for a protocol with a version or a request with a small body, which the route must list
+
 	ch        *channel
 	route     *config.Route
 	call      callState

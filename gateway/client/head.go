@@ -19,11 +19,8 @@ func (x *Exchange) accept() {
 	if h.Minor == 0 {
 		return
 	}
-	if h.UpgradeOpt && x.body.Done() {
-		// A tunnel that carries HTTP or TLS would take requests past routes and limits.
-		to, ok := h.Get(http1.Upgrade)
-		starts := func(s string) bool { return len(to) >= len(s) && http1.EqualFold(to[:len(s)], s) }
-		x.Upgrade = ok && http1.Token(to) && !http1.EqualFold(to, "h2c") && !http1.EqualFold(to, "h2") && !starts("tls") && !starts("http")
+	if h.UpgradeOpt {
+		x.noteUpgrade()
 	}
 	switch v, ok := h.Get(http1.Expect); {
 	case !ok:
@@ -34,6 +31,27 @@ func (x *Exchange) accept() {
 		x.Refusal = verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusExpectationFailed, Detail: "only Expect: 100-continue is supported"}
 	}
 }
+
+// MaxUpgradeBody is the longest body of a request that may become a tunnel. The relay must be able to send it with the head.
+const MaxUpgradeBody = 16 << 10
+
+// noteUpgrade notes whether a request with Connection: upgrade may become a tunnel.
+func (x *Exchange) noteUpgrade() {
+	protocol, _ := x.Head.Get(http1.Upgrade)
+	kind := http1.UpgradeKindOf(http1.View(protocol))
+	left := x.body.Left()
+	switch {
+	case kind == http1.PlainUpgrade && x.body.Done():
+		x.Upgrade = true
+	case kind == http1.MalformedUpgrade, kind == http1.HTTPUpgrade:
+	case string(x.Head.Method()) == http.MethodOptions: // It could find its route as a preflight, which skips conditions.
+	default:
+		x.UpgradeIfListed = x.body.Done() || (0 < left && left <= MaxUpgradeBody)
+	}
+}
+
+// MayUpgrade reports whether the request may become a tunnel on some route.
+func (x *Exchange) MayUpgrade() bool { return x.Upgrade || x.UpgradeIfListed }
 
 // reject prepares the refusal of a head that is malformed or late. It returns false for other errors, which get no response.
 func (x *Exchange) reject(err error) bool {

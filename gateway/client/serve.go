@@ -248,7 +248,7 @@ func (c *connection) serveReadable(fd uintptr) (stop bool) {
 // is over, or if the request can't be served inside Poll.
 func (c *connection) serveRequest() bool {
 	if c.x == nil {
-		if !c.readRequest() || c.polling.Load() && (c.x.Upgrade || !c.x.body.Here()) {
+		if !c.readRequest() || c.polling.Load() && (c.x.MayUpgrade() || !c.x.body.Here()) {
 			return false
 		}
 	}

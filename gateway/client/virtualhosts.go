@@ -1,10 +1,12 @@
 package client
 
 import (
+	"net/http"
 	"slices"
 
 	"weir/gateway/verdict"
 	"weir/internal/config"
+	"weir/internal/net/http1"
 	"weir/internal/net/vhost"
 	"weir/tls"
 )
@@ -50,6 +52,22 @@ func (l *Listener) AdmitHost(serverName, host string) verdict.Verdict {
 		return misdirected
 	}
 	return verdict.Verdict{}
+}
+
+// AdmitHost is [Listener.AdmitHost] for the exchange's connection. A WebSocket may use the connection of another virtual host that
+// has the same certificate, because Chromium sends it there, and doesn't retry after a 421. That skips no access rule: client
+// certificates are checked for the whole listener, and routes go by the request's host.
+func (x *Exchange) AdmitHost(host string) verdict.Verdict {
+	v := x.Listener.AdmitHost(x.Conn.ServerName, host)
+	if v == misdirected && x.opensWebSocket() && x.Conn.SharesCertificate(host) {
+		return verdict.Verdict{}
+	}
+	return v
+}
+
+func (x *Exchange) opensWebSocket() bool {
+	protocol, _ := x.Head.Get(http1.Upgrade)
+	return x.Upgrade && string(x.Head.Method()) == http.MethodGet && http1.EqualFold(protocol, "websocket")
 }
 
 // virtualHostOf returns the pattern that a name selects, or "".

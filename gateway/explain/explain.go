@@ -121,7 +121,9 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 	if isCertain {
 		q.Listener = listener
 	}
-	r.Upgrade = q.Header.Get("Upgrade") != ""
+	upgrade := http1.UpgradeKindOf(q.Header.Get("Upgrade"))
+	r.Upgrade = upgrade == http1.PlainUpgrade
+	r.UpgradeIfListed = upgrade == http1.VersionedUpgrade
 	e := &Explanation{Verdict: "pass", Method: cmp.Or(q.Method, "GET"), Host: r.Host(), Path: r.NormalPath, Client: r.Client.String()}
 	for i := range s.Conf.Listeners {
 		if l := &s.Conf.Listeners[i]; l.HTTP3 && from.Secure {

@@ -113,6 +113,8 @@ type Outcome struct {
 // dawdles over it holds no seat.
 const SmallBody = 16 << 10
 
+const _ uint = SmallBody - client.MaxUpgradeBody // An upgrade's body must be stored, so that no upload runs beside its tunnel.
+
 const (
 	maxInterim = 16                     // 1xx responses before one response
 	lastPiece  = 100 * time.Millisecond // how long to wait for an upload that is nearly done
@@ -258,12 +260,22 @@ type connecting struct{ *Relay }
 func (c connecting) KeepsConnecting() bool { return !c.Cache.CanRescue() && c.Visit.KeepsConnecting() }
 
 // connect returns a connection or a stream for the request. See [upstream.Endpoint.Get] for the arguments.
-func (r *Relay) connect(e *upstream.Endpoint, fresh, careful bool) (*upstream.Conn, error) {
+func (r *Relay) connect(e *upstream.Endpoint, fresh, careful bool) (to *upstream.Conn, err error) {
 	if upstream.SignsIn(r.Request.Head) {
-		return e.GetUnshared(connecting{r})
+		to, err = e.GetUnshared(connecting{r})
+	} else {
+		to, err = e.GetFor(connecting{r}, r.Visit.Begun, fresh, careful)
 	}
-	return e.GetFor(connecting{r}, r.Visit.Begun, fresh, careful)
+	// An extended CONNECT has no place for a method, a body or a protocol's version.
+	if r.isListedUpgrade() && err == nil && to.HTTP2() {
+		to.Release(false)
+		return e.GetForTunnel()
+	}
+	return to, err
 }
+
+// isListedUpgrade reports whether the request asks for a tunnel that only its route's upgrades allow.
+func (r *Relay) isListedUpgrade() bool { return r.Request.Upgrade && r.Request.UpgradeIfListed }
 
 // attempt is Attempt, but its result is void if the request was preempted.
 func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
@@ -274,7 +286,9 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 		if to.Dialed {
 			r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
 		}
-		r.conn, r.spoiled = to, false
+		r.conn = to
+		// A server that declines an upgrade may take its body for the next request.
+		r.spoiled = r.Request.Upgrade && !r.Request.Bodiless
 		to.BeforeRead = r.BeforeRead
 		to.CountBuffer(r.Memory)
 		if !r.Visit.ReadsFrom(&to.Conn) {
@@ -397,7 +411,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			continue
 		case h.Status == http.StatusSwitchingProtocols:
 			asked, _ := c.Head.Get(http1.Upgrade)
-			if got, _ := h.Lookup("upgrade"); !c.Upgrade || !bytes.EqualFold(asked, got) {
+			if got, _ := h.Lookup("upgrade"); !r.Request.Upgrade || !bytes.EqualFold(asked, got) {
 				return r.failed(errSwitched)
 			}
 		case h.Status < 200:

@@ -60,6 +60,8 @@ type Facts struct {
 	Bare     bool // forward auth, which can't tell Bodiless, has found no sign of content or credentials
 	NoSpans  bool // load has switched tracing off
 
+	UpgradeIfListed bool // a request for a tunnel that sets Upgrade only on a route that lists its protocol
+
 	// Set by Identify and ReadTarget.
 	Client     netip.Addr // behind trusted proxies
 	FromClient bool       // the request is a client's, and not a check or one of Envoy's calls
@@ -176,6 +178,12 @@ func (r *Request) Method() string {
 		return r.method
 	}
 	return http1.View(r.Head.Method())
+}
+
+// UpgradeProtocol returns the value of the Upgrade field, or "".
+func (r *Request) UpgradeProtocol() string {
+	protocol, _ := r.Head.Get(http1.Upgrade)
+	return http1.View(protocol)
 }
 
 // Host returns the host in lower case, without port.

@@ -40,6 +40,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkTransform(&r.Request, path+".request")
 	k.checkTransform(&r.Response, path+".response")
 	k.checkMirrors(r, path)
+	k.checkUpgrades(r.Upgrades, path+".upgrades")
 	if r.Retry != nil && r.Retry.On != nil {
 		k.checkRetryOn(*r.Retry.On, path+".retry.on")
 	}

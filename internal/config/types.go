@@ -121,7 +121,7 @@ type Listener struct {
 	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
 	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over the 'allow' list"`
 
-	VirtualHosts *[]VirtualHost `yaml:"virtual_hosts" sparse:"view" opens:"the listener has no certificates of its own" doc:"host names with their own certificates, up to 10,000. The listener then uses no other certificates, and a request gets 421 if its Host and SNI select different virtual hosts"`
+	VirtualHosts *[]VirtualHost `yaml:"virtual_hosts" sparse:"view" opens:"the listener has no certificates of its own" doc:"host names with their own certificates, up to 10,000. The listener then uses no other certificates, and a request gets 421 if its Host and SNI select different virtual hosts, except a WebSocket if those share a certificate"`
 	ClientAuth   *ClientAuth    `yaml:"client_auth" sparse:"view" opens:"clients may need no certificate here" doc:"client certificates (mTLS) for this listener; replaces tls.client_auth, and requires 'mode'"`
 
 	defaulted keySet // keys for which IsDefault is true

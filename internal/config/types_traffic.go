@@ -172,6 +172,8 @@ type Route struct {
 	BufferRequests *bool `yaml:"buffer_requests" sparse:"view" doc:"whether weir buffers request bodies on this route; overrides the pool's buffer_requests"`
 	RawPath        bool  `yaml:"raw_path" sparse:"view" doc:"if true, paths are forwarded exactly as sent, including dot segments, backslashes, %2F, %5C and a stray %, as signed S3 requests need. Other routes' access controls still apply to every way in which an endpoint could read the path"`
 
+	Upgrades []string `yaml:"upgrades" sparse:"view" doc:"up to 16 protocols, such as SPDY/3.1 or tcp, whose upgrades become tunnels even with a version or a request body of up to 16 KiB. Other upgrades, such as WebSockets, need no entry. HTTP and TLS are never tunneled"`
+
 	AccessLog *bool `yaml:"access_log" sparse:"view" doc:"if false, the route's requests stay out of the access log, even those that fail. Metrics and usage still count them"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients authenticate; if omitted, the route is public"`

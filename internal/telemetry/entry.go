@@ -39,6 +39,7 @@ type Entry struct {
 	MessagesIn, MessagesOut   int64      // WebSocket messages, or events
 	CloseCode                 int        // WebSocket close code (RFC 6455, section 7.4.1)
 	Ended                     string     // why the gateway ended a tunnel or event stream
+	IgnoredUpgrade            string     // protocol of an upgrade that was forwarded as an ordinary request
 	Attempts                  int        // at upstreams
 	Cache                     string     // a result label of weir_cache_requests_total
 	UserAgent, Referer        string     // a query in Referer is redacted like Query
@@ -119,6 +120,7 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 		dst = appendInt(dst, `,"close_code":`, int64(e.CloseCode))
 	}
 	dst = appendField(dst, `,"ended":`, e.Ended, maxWord)
+	dst = appendField(dst, `,"ignored_upgrade":`, e.IgnoredUpgrade, maxWord)
 	dst = appendField(dst, `,"route":`, e.Route, maxWord)
 	dst = appendField(dst, `,"auth":`, e.Auth, maxWord)
 	dst = appendField(dst, `,"customer":`, e.Customer, maxHost)

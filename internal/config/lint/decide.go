@@ -13,7 +13,7 @@ import (
 // proxyOnlyKeys are the keys of a route that need the request to pass through weir.
 var proxyOnlyKeys = []string{
 	"pool", "split", "usage", "priority", "timeout", "rewrite", "request", "response", "cache", "compress", "mirror", "fallback",
-	"hold", "stream", "body", "body_min_rate", "body_grace", "body_timeout", "via", "latency_target", "preemptible",
+	"hold", "stream", "upgrades", "body", "body_min_rate", "body_grace", "body_timeout", "via", "latency_target", "preemptible",
 	"retry", "attempt_timeout", "mirrors",
 }
 

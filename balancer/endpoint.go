@@ -98,6 +98,9 @@ func (e *Endpoint) ID() uint64 { return e.id }
 // InFlight returns the number of active leases, excluding tunnels.
 func (e *Endpoint) InFlight() int64 { return e.inflight.Load() }
 
+// Leases returns the number of active leases, including tunnels. It never misses one that is becoming a tunnel.
+func (e *Endpoint) Leases() int64 { return e.busy() }
+
 // busy is what balancing by load goes by: a tunnel counts like a request, as with nginx's least_conn and Envoy's LEAST_REQUEST. It does not
 // count for MaxConnections.
 func (e *Endpoint) busy() int64 { return e.inflight.Load() + e.tunnels.Load() }

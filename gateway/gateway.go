@@ -213,6 +213,9 @@ func (g *Gateway) Run(ctx context.Context) {
 	}
 }
 
+// EndpointFigures returns the condition, requests and streams of every endpoint, including removed ones that are still in use.
+func (g *Gateway) EndpointFigures() []pool.EndpointFigures { return g.Pools.Figures(g.OpenStreams()) }
+
 // Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving. Drain follows.
 func (g *Gateway) Leave() { g.clients.Leave() }
 

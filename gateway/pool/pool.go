@@ -108,6 +108,7 @@ type state struct {
 // endpoint is the Value of a balancer.Endpoint.
 type endpoint struct {
 	address string
+	member  *balancer.Endpoint
 	conns   *upstream.Endpoint
 	metrics *telemetry.Endpoint
 	reports orca.Endpoint

@@ -52,6 +52,7 @@ type Registry struct {
 	calls   func() *serviceCalls // allocates at its first call
 
 	pauseBegun chan struct{} // has room for one
+	departed   departed
 
 	background             sync.WaitGroup
 	mirrors, revalidations atomic.Int64 // under way
@@ -269,12 +270,14 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 		Attach: func(e *balancer.Endpoint) any {
 			o := upstream.Options{Pool: pool, Name: e.Name(), Address: e.Address(), Dial: &s.liveDial, Log: r.log, Floods: r.floods}
 			made := &endpoint{address: e.Address(), conns: upstream.NewEndpoint(o), metrics: r.hub.Endpoint(pool, e.Address())}
+			made.member = e
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.endpoints[e.ID()] = made
 			return made
 		},
 		Detach: func(e *balancer.Endpoint) {
+			r.departed.add(pool, e, mono.Now())
 			var left []string
 			s.mu.Lock()
 			delete(s.endpoints, e.ID())
@@ -311,6 +314,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 	}
 	s.demos, s.watchers = nil, nil
 	old := r.current.Swap(s)
+	r.noteRemovedPools(old, s, now)
 	return func() {
 		r.hub.RetainPools(names)
 		for _, p := range old.pools {
@@ -410,6 +414,7 @@ func (r *Registry) Tick(now mono.Time) {
 	if r.Permits != nil {
 		r.Permits.Predict(r.Needs, now)
 	}
+	r.departed.expire(now)
 	for _, p := range r.current.Load().pools {
 		if p.tuning != nil && p.fleet == nil {
 			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)

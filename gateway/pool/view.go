@@ -43,6 +43,11 @@ type View struct {
 	Shedding map[string]float64 `json:"shedding,omitempty" doc:"The requests per second that all gateways have shed for any reason over about ten seconds, by priority. Omits priorities without any."` // set by the caller
 
 	Recent *responses.View `json:"recent,omitempty" doc:"What clients got on all gateways in the last 30 seconds. Omitted if there were no requests."` // set by the caller
+
+	// The caller sets these too.
+	Gateways int              `json:"gateways" doc:"The number of gateways that the endpoints' fleet figures include."`
+	Missing  []MissingGateway `json:"missing_gateways,omitempty" doc:"The gateways that the endpoints' fleet figures leave out."`
+	Absent   bool             `json:"absent,omitempty" doc:"Whether this gateway lacks the pool. Such a pool is listed only with all=true."`
 }
 
 // LookupView is the last look-up of a host name or a discovery source, as the admin API shows it.
@@ -87,6 +92,8 @@ type EndpointView struct {
 	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`
 	RetryAt time.Time `json:"retry_at,omitzero" doc:"When the endpoint can receive requests again after an open breaker, an ejection or a requested pause."`
 	Rate1m  *Rates    `json:"rate_1m,omitempty" doc:"The attempt and failure rates over the last minute."` // set by the caller
+
+	Fleet *FleetFigures `json:"fleet,omitempty" doc:"The totals of all gateways, with the worst of their verdicts. The other fields are this gateway's."` // set by the caller
 }
 
 // Rates are an endpoint's attempts per second.

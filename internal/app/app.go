@@ -23,6 +23,7 @@ import (
 	"weir/internal/app/credit"
 	"weir/internal/app/customers"
 	"weir/internal/app/dashboard"
+	"weir/internal/app/drains"
 	"weir/internal/app/eventstream"
 	"weir/internal/app/export"
 	"weir/internal/app/insights"
@@ -235,6 +236,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 	})
 	callers.SetLimits(live.Board().CustomerLimits)
 
+	draining := drains.New(p, gw, cluster, a.config)
 	a.logs = logging.New(log, level, gw)
 	a.admin = adminsocket.New(p, hub.Handler(), o.LocalAdmin)
 	a.listeners = listeners.New(p, gw, certificates)
@@ -254,7 +256,8 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: live.Board().ApplyReset, Emit: events.Emit}),
 		refused,
 		requests,
-		changes.New(a.config, gw),
+		changes.New(a.config, gw, draining),
+		draining,
 		simulator.New(gw, cluster, a.config),
 		analysis,
 		live,

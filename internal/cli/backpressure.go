@@ -65,7 +65,7 @@ func fetchOverload(cmd *cobra.Command, gw *apiFlags) (*overloadReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	pools, err := call(cmd.Context(), gw, api.ListPools, api.None{})
+	pools, err := call(cmd.Context(), gw, api.ListPools, api.PoolsQuery{})
 	if err != nil {
 		return nil, err
 	}

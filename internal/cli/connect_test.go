@@ -17,7 +17,7 @@ func TestMissingClientCertificateNamesTheFlags(t *testing.T) {
 	}
 	client := &http.Client{Transport: &http.Transport{DialTLSContext: refuse}}
 	flags := apiFlags{client: &api.Client{Address: "https://127.0.0.1:1", HTTP: client}}
-	_, err := call(t.Context(), &flags, api.ListPools, api.None{})
+	_, err := call(t.Context(), &flags, api.ListPools, api.PoolsQuery{})
 	if err == nil || !strings.Contains(err.Error(), "--cert and --cert-key") {
 		t.Error(err)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"weir/gateway/pool"
 	"weir/internal/admin/api"
-	"weir/internal/base/printable"
 )
 
 // failingFrom is the share of errors from which an endpoint is listed early, as in the console.
@@ -22,14 +21,16 @@ func poolsCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "pools", Short: "List the servers of all pools, and drain them", Args: args(unknownCommand),
-		Long: `List the endpoints of all pools, those in trouble first. The numbers are this gateway's, for the last minute.
+		Long: `List the endpoints of all pools, those in trouble first. The numbers are the totals of all gateways, and rates cover the last minute.
+Where gateways disagree, the state is the worst of theirs, and the reason names them. In JSON, each endpoint has the totals under "fleet".
 For permits and queues, see weir backpressure.`,
 		Example: "  weir pools\n  weir pools --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			reply, err := send(cmd.Context(), &gw, api.ListPools, api.None{})
+			reply, err := send(cmd.Context(), &gw, api.ListPools, api.PoolsQuery{All: !asJSON})
 			if err != nil {
 				return err
 			}
+			gw.warnOnce(describeMissing(reply.Value))
 			if asJSON {
 				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
@@ -38,81 +39,32 @@ For permits and queues, see weir backpressure.`,
 	}
 	gw.add(c)
 	jsonFlag(c, &asJSON)
-	c.AddCommand(
-		endpointCommand(api.DrainEndpoint, "%s in pool %s is draining: it finishes its requests, and gets no new ones", &cobra.Command{
-			Use: "drain POOL [ENDPOINT]", Short: "Stop sending new requests to a server",
-			Long: `Stop sending new requests to an endpoint, until weir pools ready. Gateways that share a control store all follow.
-You can omit the endpoint if the pool has only one.`,
-			Example: "  weir pools drain api --note maintenance",
-		}),
-		endpointCommand(api.ResumeEndpoint, "%s in pool %s is back in service", &cobra.Command{
-			Use: "ready POOL [ENDPOINT]", Short: "Return a drained server to service", Example: "  weir pools ready api",
-		}))
+	c.AddCommand(drainCommand(), readyCommand())
 	return c
 }
 
-// endpointCommand makes c act on one endpoint. done is the format of its output, which gets the endpoint and the pool.
-func endpointCommand(action api.Endpoint[api.PoolEndpoint, api.Drained], done string, c *cobra.Command) *cobra.Command {
-	var gw apiFlags
-	c.Args = args(cobra.RangeArgs(1, 2))
-	c.RunE = func(cmd *cobra.Command, a []string) error {
-		pools, err := call(cmd.Context(), &gw, api.ListPools, api.None{})
-		if err != nil {
-			return err
-		}
-		target, err := findEndpoint(pools, a[0], a[1:])
-		if err != nil {
-			return err
-		}
-		reply, err := send(cmd.Context(), &gw, action, target)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), done+"\n", target.Address, target.Pool)
-		if warning := reply.Header.Get("Weir-Warning"); warning != "" {
-			cmd.PrintErrln("warning:", warning)
-		}
-		if action.Pattern == api.DrainEndpoint.Pattern && isLastEndpoint(pools, target) {
-			cmd.PrintErrf("warning: pool %s has no other healthy endpoint, so its requests will fail\n", target.Pool)
-		}
-		return nil
+// describeMissing says which gateways the totals leave out, or returns "".
+func describeMissing(pools []pool.View) string {
+	if len(pools) == 0 {
+		return ""
 	}
-	gw.add(c)
-	gw.addChange(c)
-	return c
+	if pools[0].Gateways == 0 {
+		return "these numbers are only this gateway's, because it runs an older version"
+	}
+	if len(pools[0].Missing) == 0 {
+		return ""
+	}
+	return "these numbers are incomplete: " + pool.DescribeMissing(pools[0].Missing)
 }
 
-// findEndpoint checks a pool's name. Unless an address is given, the pool must have one endpoint.
-func findEndpoint(pools []pool.View, name string, address []string) (api.PoolEndpoint, error) {
-	i := slices.IndexFunc(pools, func(p pool.View) bool { return p.Name == name })
-	switch {
-	case i < 0:
-		return api.PoolEndpoint{}, fmt.Errorf("there is no pool %q: weir pools lists them", name)
-	case len(address) > 0:
-		return api.PoolEndpoint{Pool: name, Address: address[0]}, nil
-	case len(pools[i].Endpoints) != 1:
-		has := printable.Count(len(pools[i].Endpoints), "endpoint")
-		return api.PoolEndpoint{}, usageError{fmt.Errorf("pool %s has %s: add the address of one, as weir pools lists it", name, has)}
-	}
-	return api.PoolEndpoint{Pool: name, Address: pools[i].Endpoints[0].Name}, nil
-}
-
-// isLastEndpoint reports whether no other endpoint of the target's pool is healthy.
-func isLastEndpoint(pools []pool.View, target api.PoolEndpoint) bool {
-	isOther := func(e pool.EndpointView) bool {
-		return cmp.Or(e.Verdict, e.State) == "healthy" && e.Name != target.Address && e.Address != target.Address
-	}
-	return !slices.ContainsFunc(pools, func(p pool.View) bool { return p.Name == target.Pool && slices.ContainsFunc(p.Endpoints, isOther) })
-}
-
-// server is an endpoint with its pool.
+// server is an endpoint with its pool and the fleet's figures.
 type server struct {
-	pool string
-	pool.EndpointView
+	pool, name string
+	pool.FleetFigures
 }
 
 // serversOf returns the endpoints of a pool. Those that share a name, as the pods of a Service do, go by their addresses.
-func serversOf(p *pool.View) (all []server) {
+func serversOf(p *pool.View) (all []pool.EndpointView) {
 	sharing := map[string]int{}
 	for _, e := range p.Endpoints {
 		sharing[e.Name]++
@@ -121,7 +73,7 @@ func serversOf(p *pool.View) (all []server) {
 		if sharing[e.Name] > 1 {
 			e.Name = e.Address
 		}
-		all = append(all, server{p.Name, e})
+		all = append(all, e)
 	}
 	return all
 }
@@ -138,11 +90,11 @@ func (s *server) errorShare() (share float64, isKnown bool) {
 func (s *server) trouble() int {
 	share, _ := s.errorShare()
 	switch {
-	case s.State == "draining":
+	case s.Verdict == "draining" || s.Verdict == pool.VerdictRemoved:
 		return 1
 	case s.Verdict != "healthy" || s.Breaker != "closed":
 		return 3
-	case share > failingFrom:
+	case share > failingFrom || s.Disagreement != "":
 		return 2
 	}
 	return 0
@@ -153,12 +105,15 @@ func printPools(out io.Writer, pools []pool.View) error {
 		_, err := fmt.Fprintln(out, "This gateway has no pools.")
 		return err
 	}
-	w := newTable(out, "POOL", "ENDPOINT", "STATE", "BREAKER", "REQUESTS/S", "ERRORS", "LATENCY", "IN FLIGHT", "REASON")
+	w := newTable(out, "POOL", "ENDPOINT", "STATE", "BREAKER", "REQUESTS/S", "ERRORS", "LATENCY", "IN FLIGHT", "STREAMS", "REASON")
 	var servers []server
 	for i, p := range pools {
-		servers = append(servers, serversOf(&pools[i])...)
+		for _, e := range serversOf(&pools[i]) {
+			figures := cmp.Or(e.Fleet, &pool.FleetFigures{Figures: e.Figures()})
+			servers = append(servers, server{p.Name, e.Name, *figures})
+		}
 		if len(p.Endpoints) == 0 {
-			w.row(p.Name, "-", "-", "-", "-", "-", "-", "-", cmp.Or(p.LookupProblem(), "the pool has no endpoints"))
+			w.row(p.Name, "-", "-", "-", "-", "-", "-", "-", "-", cmp.Or(p.LookupProblem(), "the pool has no endpoints"))
 		}
 	}
 	slices.SortStableFunc(servers, func(a, b server) int { return b.trouble() - a.trouble() })
@@ -171,9 +126,24 @@ func printPools(out io.Writer, pools []pool.View) error {
 			errors = percentage(share)
 		}
 		breaker := strings.ReplaceAll(s.Breaker, "_", " ")
-		w.row(s.pool, s.Name, s.Verdict, breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, cmp.Or(s.Reason, "-"))
+		w.row(s.pool, s.name, s.Verdict, breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, s.Streams, s.reason())
+	}
+	if answered, missing := pools[0].Gateways, len(pools[0].Missing); missing > 0 {
+		w.linef("\nTotals of %d of %d gateways.", answered, answered+missing)
+	} else if answered > 1 {
+		w.linef("\nTotals of all %d gateways.", answered)
 	}
 	return w.flush()
+}
+
+func (s *server) reason() string {
+	switch {
+	case s.Disagreement == "":
+		return cmp.Or(s.Reason, "-")
+	case s.Reason == "":
+		return "gateways disagree: " + s.Disagreement
+	}
+	return "gateways disagree: " + s.Disagreement + " (" + s.Reason + ")"
 }
 
 // healthyEndpoints counts the endpoints by their verdicts, because the pool's own count includes those that are down.

@@ -33,7 +33,7 @@ func TestPoolsListsServersInTroubleFirst(t *testing.T) {
 	if got, want := strings.Join(order, " "), "ENDPOINT d:80 c:80 b:80 a:80"; got != want {
 		t.Errorf("got the order %q, want %q", got, want)
 	}
-	expectLines(t, out.String(), "api c:80 healthy closed 20 25% - 0 -", "db d:80 healthy half open - - - 0 -")
+	expectLines(t, out.String(), "api c:80 healthy closed 20 25% - 0 0 -", "db d:80 healthy half open - - - 0 0 -")
 }
 
 func TestFindEndpoint(t *testing.T) {
@@ -96,5 +96,22 @@ func TestBackpressureShowsTheFleetsPermits(t *testing.T) {
 	expectLines(t, out.String(), "cpu 45% 50%", "db cluster 20 19 140 - 42 -", "files download - 2 MiB/s 3 -")
 	if strings.Contains(out.String(), "memory") {
 		t.Errorf("a signal without a reading is listed:\n%s", &out)
+	}
+}
+
+func TestPoolsShowsTheFleetsFigures(t *testing.T) {
+	fleet := &pool.FleetFigures{Verdict: "healthy", Breaker: "closed", InFlight: 3, Streams: 7, Disagreement: "40% errors at gw-2; 0% at gw-1"}
+	fleet.Rate1m = &pool.Rates{Requests: 100, Failures: 2}
+	canary := pool.EndpointView{Name: "canary:80", Verdict: "healthy", Breaker: "closed", InFlight: 1, Fleet: fleet}
+	pools := []pool.View{{Name: "api", Gateways: 2, Endpoints: []pool.EndpointView{somePools[0].Endpoints[0], canary}}}
+	pools[0].Missing = []pool.MissingGateway{{Gateway: "gw-3", Reason: "did not answer"}}
+	var out strings.Builder
+	if err := printPools(&out, pools); err != nil {
+		t.Fatal(err)
+	}
+	expectLines(t, out.String(), "api canary:80 healthy closed 100 2% - 3 7 gateways disagree: 40% errors at gw-2; 0% at gw-1",
+		"Totals of 2 of 3 gateways.")
+	if strings.Index(out.String(), "canary:80") > strings.Index(out.String(), "a:80") {
+		t.Errorf("the canary is not listed first:\n%s", &out)
 	}
 }

@@ -96,7 +96,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	if err := r.fetchReadiness(ctx, gw); err != nil || r.Note != "" {
 		return err
 	}
-	pools, err := call(ctx, gw, api.ListPools, api.None{})
+	pools, err := call(ctx, gw, api.ListPools, api.PoolsQuery{})
 	if api.HasStatus(err, http.StatusUnauthorized) && gw.client.Token == "" {
 		r.Note = "pool and Redis status requires a token: pass --token or set WEIR_TOKEN"
 		return nil

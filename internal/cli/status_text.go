@@ -106,7 +106,8 @@ func (r *statusReport) printDetails(w *table) {
 	var servers [][]any
 	for i := range r.Pools {
 		for _, s := range serversOf(&r.Pools[i]) {
-			servers = append(servers, []any{s.pool, s.Name, s.Verdict, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
+			failures := s.Failures + s.ServerErrors
+			servers = append(servers, []any{r.Pools[i].Name, s.Name, s.Verdict, s.Breaker, s.InFlight, s.Tunnels, s.Requests, failures})
 		}
 	}
 	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")

@@ -73,6 +73,20 @@ func (f *Fleet) AskAll(ctx context.Context, topic string, body []byte) (replies 
 	return replies
 }
 
+// WhyMissing says why a call got no answer from a gateway, in words that follow its name. err is nil if the call is still open.
+func (f *Fleet) WhyMissing(name string, err error) string {
+	for _, m := range f.members() {
+		switch {
+		case m.Name != name:
+		case m.State == cluster.Dead:
+			return "has crashed or is unreachable"
+		case errors.Is(err, ErrNoHandler):
+			return "runs an older version (" + m.Version + ") and must be upgraded"
+		}
+	}
+	return "did not answer"
+}
+
 // Running returns the names of the gateways that are up, including this one. It is empty before Join.
 func (f *Fleet) Running() (names []string) {
 	for _, m := range f.members() {
@@ -115,6 +129,14 @@ func (f *Fleet) Strangers() []cluster.Stranger {
 		return nil
 	}
 	return f.joined.Load().Strangers()
+}
+
+// JoinProblem says why this gateway reaches none of the others that it was told to join, or returns "".
+func (f *Fleet) JoinProblem() (problem string) {
+	if f != nil && f.joined.Load() != nil {
+		problem, _ = f.joined.Load().JoinProblem()
+	}
+	return problem
 }
 
 // HasForeignPeers reports whether some gateways answer, but have another cluster key or name.

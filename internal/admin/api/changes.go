@@ -50,22 +50,6 @@ var (
 		Stores:  true,
 		Headers: revisionHeaders,
 	})
-
-	DrainEndpoint = endpoint[PoolEndpoint, Drained](Spec{
-		Pattern: "POST /api/v1/pools/{pool}/endpoints/{address}/drain",
-		Role:    Admin,
-		Summary: "Drain an endpoint so that it receives no new requests",
-		Audit:   "drain",
-		Stores:  true,
-	})
-
-	ResumeEndpoint = endpoint[PoolEndpoint, Drained](Spec{
-		Pattern: "POST /api/v1/pools/{pool}/endpoints/{address}/ready",
-		Role:    Admin,
-		Summary: "Return a drained endpoint to service",
-		Audit:   "ready",
-		Stores:  true,
-	})
 )
 
 var revisionHeaders = map[string]string{revisionHeader: "The control store's revision."}
@@ -179,29 +163,4 @@ func HistoryRoutes(h History) []Route {
 		Handle(RestoreChange, undo(h.RestoreChange)),
 		Handle(RevertChange, undo(h.RevertChange)),
 	}
-}
-
-// PoolEndpoint names an endpoint of a pool.
-type PoolEndpoint struct {
-	Pool    string `path:"pool" doc:"The pool's name."`
-	Address string `path:"address" doc:"The endpoint's address, such as 10.0.0.1:8080."`
-}
-
-// Drained is the response to the start or the end of a drain.
-type Drained struct {
-	Done     string `json:"done" doc:"The action that was performed: drain or ready."`
-	Endpoint string `json:"endpoint" doc:"The endpoint's address."`
-	Pool     string `json:"pool" doc:"The pool's name."`
-}
-
-// DrainRoutes returns the routes that begin and end a drain.
-func DrainRoutes(drain func(w *Write, pool, endpoint string, drained bool) error) []Route {
-	route := func(e Endpoint[PoolEndpoint, Drained], drained bool) Route {
-		return Handle(e, func(c *Call, p PoolEndpoint) (Drained, error) {
-			c.Audit("pool", p.Pool, "endpoint", p.Address)
-			done := Drained{Done: e.Audit, Endpoint: p.Address, Pool: p.Pool}
-			return done, drain(c.Write, p.Pool, p.Address, drained)
-		})
-	}
-	return []Route{route(DrainEndpoint, true), route(ResumeEndpoint, false)}
 }

@@ -22,7 +22,7 @@ var (
 		Summary: "List the routes",
 	})
 
-	ListPools = endpoint[None, []pool.View](Spec{
+	ListPools = endpoint[PoolsQuery, []pool.View](Spec{
 		Pattern: "GET /api/v1/pools",
 		Role:    Viewer,
 		Summary: "List the pools with their endpoints",
@@ -53,6 +53,11 @@ var (
 		Audit:   "purge cache",
 	})
 )
+
+// PoolsQuery selects pools.
+type PoolsQuery struct {
+	All bool `query:"all" doc:"Also list the pools and endpoints that this gateway lacks: those of other gateways, and removed ones that still have requests or streams. Such an endpoint has the state absent, and only fleet figures."`
+}
 
 // RedisView is the response to GET /api/v1/redis.
 type RedisView struct {

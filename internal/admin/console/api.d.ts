@@ -182,6 +182,9 @@ interface Recent {
 interface Pool extends Seats {
   recent?: Recent;
   name: string;
+  gateways: number;
+  missing_gateways?: { gateway: string; reason: string }[];
+  absent?: boolean;
   demand: number;
   demand_forecast?: number;
   shedding?: Record<string, number>;
@@ -206,6 +209,8 @@ interface Endpoint {
   in_flight: number;
   ewma_ms: number;
   rate_1m?: { requests: number; failures: number };
+  /** The totals of all gateways. The other fields are this gateway's. */
+  fleet?: Partial<Endpoint> & { streams: number; disagreement?: string };
 }
 /** The other keys are those of the configuration's section. */
 interface Backpressure extends Record<string, unknown> {

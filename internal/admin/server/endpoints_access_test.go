@@ -23,6 +23,7 @@ func TestRolesOfEndpoints(t *testing.T) {
 		{"GET /api/v1/routes", "", "", 401, 200},
 		{"HEAD /api/v1/routes", "", "", 401, 200},
 		{"GET /api/v1/pools", "", "", 401, 200},
+		{"GET /api/v1/pools/api/endpoints/a:1/drain", "", "", 401, 200},
 		{"GET /api/v1/control", "", "", 401, 200},
 		{"GET /api/v1/control/backup", "", "", 401, 403},
 		{"POST /api/v1/control/restore", "", "", 401, 403},

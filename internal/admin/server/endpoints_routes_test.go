@@ -28,7 +28,7 @@ func routes(c *gateway) []api.Route {
 func gatewayRoutes(c *gateway) []api.Route {
 	return []api.Route{
 		api.Show(untyped(api.ListRoutes), c.Routes),
-		api.Show(untyped(api.ListPools), c.Pools),
+		api.Handle(untyped(api.ListPools), func(*api.Call, api.PoolsQuery) (any, error) { return c.Pools(), nil }),
 		api.Show(untyped(api.GetCluster), c.Cluster),
 		api.Show(untyped(api.GetRedis), c.Redis),
 		api.Show(untyped(api.GetSinks), c.Sinks),
@@ -90,7 +90,8 @@ func settingRoutes(c *gateway) []api.Route {
 		api.Policies.Routes(itemSource(c, policyView)),
 		api.Switches.Routes(itemSource(c, switchView)),
 		api.BackpressureRoutes(c, func(b api.Backpressure) api.Backpressure { return b }),
-		api.DrainRoutes(c.Drain),
+		api.DrainRoutes(c.Drain, nil),
+		[]api.Route{accept(api.GetDrain)},
 		api.HistoryRoutes(c),
 	)
 }

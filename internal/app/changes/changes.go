@@ -10,6 +10,7 @@ import (
 	"weir/gateway"
 	"weir/internal/admin/api"
 	"weir/internal/app/component"
+	"weir/internal/app/drains"
 	"weir/internal/app/reloader"
 	"weir/internal/control/overlay"
 )
@@ -19,11 +20,12 @@ type Editor struct {
 	component.Base
 	config  *reloader.Reloader
 	gateway *gateway.Gateway
+	drains  *drains.Drains
 }
 
 // New returns the component.
-func New(config *reloader.Reloader, gw *gateway.Gateway) *Editor {
-	return &Editor{config: config, gateway: gw}
+func New(config *reloader.Reloader, gw *gateway.Gateway, d *drains.Drains) *Editor {
+	return &Editor{config: config, gateway: gw, drains: d}
 }
 
 // Routes implements component.Component.
@@ -34,7 +36,7 @@ func (e *Editor) Routes() []api.Route {
 		api.Policies.Routes(policies),
 		api.Switches.Routes(switches),
 		api.BackpressureRoutes(e, e.backpressureForReader),
-		api.DrainRoutes(e.drain),
+		api.DrainRoutes(e.drain, e.drains.CloseStreams),
 		[]api.Route{api.Handle(api.AmendPolicy, e.amendPolicy), api.Handle(api.AmendSwitch, e.amendSwitch)},
 		api.HistoryRoutes(e),
 	)

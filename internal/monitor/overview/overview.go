@@ -50,10 +50,11 @@ type Sources struct {
 	Suspects func(mono.Time) []policy.Activity        // the addresses that send wrong credentials; optional
 	Targets  func() map[string]telemetry.TargetCounts // by route; optional
 
-	Bandwidth  func() []pace.View           // optional
-	Responses  *responses.Table             // optional; the board takes its steps
-	PathGroups func() []outcome.GroupReport // optional
-	IsProxy    func(key string) bool        // whether a key seems to be an untrusted load balancer; optional
+	Servers    func() []pool.EndpointFigures // optional
+	Bandwidth  func() []pace.View            // optional
+	Responses  *responses.Table              // optional; the board takes its steps
+	PathGroups func() []outcome.GroupReport  // optional
+	IsProxy    func(key string) bool         // whether a key seems to be an untrusted load balancer; optional
 }
 
 // Health is what a gateway says about itself.
@@ -99,6 +100,7 @@ type Board struct {
 	traffic peers[traffic]
 	reports peers[reports]
 	groups  peers[groups]
+	servers peers[serverReport]
 	active  cached[[]policy.Activity]
 	keys    cached[[]Key]
 
@@ -116,13 +118,16 @@ type Board struct {
 // New returns a board that is empty until Run. Its questions to peers end with ctx.
 func New(ctx context.Context, from Sources) *Board {
 	from.Responses = cmp.Or(from.Responses, new(responses.Table))
-	return &Board{life: ctx, from: from, own: recorder{steps: series{}},
+	b := &Board{life: ctx, from: from, own: recorder{steps: series{}},
 		health: peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health", adopt: adoptPlainWarnings,
 			awaitAfter: step},
 		reports: peers[reports]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/responses", awaitAfter: step},
 		groups:  peers[groups]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/groups", awaitAfter: step},
+		servers: peers[serverReport]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/servers", awaitAfter: trafficFreshFor},
 		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps,
 			awaitAfter: trafficFreshFor}}
+	b.servers.serve(from.Fleet, b.ownServers) // before Run, or a gateway that is starting would pass for an older release
+	return b
 }
 
 // Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
@@ -136,6 +141,7 @@ func (b *Board) Run(ctx context.Context) {
 	defer b.traffic.wait()
 	defer b.reports.wait()
 	defer b.groups.wait()
+	defer b.servers.wait()
 	for {
 		b.sampleRates(time.Now())
 		select {

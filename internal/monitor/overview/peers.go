@@ -44,6 +44,7 @@ type peer[T any] struct {
 	asked, heard time.Time
 	done         chan struct{} // closed when the last question has ended
 	failed       bool
+	err          error // of the last call
 }
 
 // timeout returns how long callers wait for the open call.
@@ -132,6 +133,7 @@ func (p *peers[T]) ask(name string, q *peer[T]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.version++
+	q.err = err
 	if q.failed = err != nil; q.failed {
 		return
 	}
@@ -139,6 +141,16 @@ func (p *peers[T]) ask(name string, q *peer[T]) {
 		p.adopt(q.answer, &answer)
 	}
 	q.answer, q.heard = &answer, time.Now()
+}
+
+// errorOf returns the error of the last call to a peer, if there was one.
+func (p *peers[T]) errorOf(name string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if q := p.all[name]; q != nil {
+		return q.err
+	}
+	return nil
 }
 
 // wait waits for the open questions, after life has ended.

@@ -139,7 +139,17 @@ func (b *Board) Summary() policy.NodeSummary {
 }
 
 // Pools returns this gateway's pools with the rates of their endpoints, and with what the fleet's clients got.
-func (b *Board) Pools() []pool.View {
+// Each endpoint also has the fleet's figures. With all, the pools and endpoints that this gateway lacks are included.
+func (b *Board) Pools(all bool) []pool.View {
+	var servers fleetServers
+	var asking sync.WaitGroup
+	asking.Go(func() { servers = b.fleetServers() })
+	pools := b.ownPools()
+	asking.Wait()
+	return servers.addTo(pools, all)
+}
+
+func (b *Board) ownPools() []pool.View {
 	var others answers[traffic]
 	var asking sync.WaitGroup
 	asking.Go(func() { others = b.traffic.gather() })

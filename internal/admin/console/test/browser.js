@@ -22,6 +22,7 @@ import {
   startGateway,
   startLarge,
   startOverloaded,
+  startSockets,
   times,
   until,
   upstream,
@@ -206,7 +207,7 @@ runCases('console', start, {
 
   async 'a drain takes one address of a host name'() {
     const gateway = await startLarge();
-    await page.route('**/v1/pools', async route => {
+    await page.route('**/v1/pools?all=true', async route => {
       const [pool] = await gateway.api('pools');
       await route.fulfill({ json: [{ ...pool, endpoints: pool.endpoints.map(e => ({ ...e, name: 'api.test:80' })) }] });
     });
@@ -217,6 +218,40 @@ runCases('console', start, {
     assert.equal(await count('.statecell.well'), 19);
     await page.unrouteAll({ behavior: 'wait' });
     await gateway.kill();
+  },
+
+  async 'a drain shows and closes the streams of the other gateways'() {
+    const { gateways, open } = await startSockets();
+    const row = pool => page.locator('.pool', { hasText: pool }).locator('.server');
+    const hasStreams = (pool, n) =>
+      row(pool)
+        .locator('[data-label=Streams]', { hasText: String(n) })
+        .waitFor();
+    await page.goto(`${gateways[0].url}/#/pools`);
+    await login(ADMIN);
+    await see('.why', 'the totals of 3 gateways');
+    await hasStreams('chat', 2);
+
+    await row('chat').getByText('Drain').click();
+    await confirm(/drained/);
+    await row('chat').getByText('Close streams').waitFor();
+    await inspect('pools-draining');
+    assert.deepEqual(open, { chat: 2, feed: 2 });
+    await click('button', 'Close streams');
+    await confirm(/streams20/);
+    await hasStreams('chat', 0);
+    assert.deepEqual(open, { chat: 0, feed: 2 });
+
+    await row('feed').getByText('Drain').click();
+    await page.selectOption('dialog select', 'close');
+    await see('dialog', 'Closed streams stay closed');
+    await confirm(/drained/);
+    await hasStreams('feed', 0);
+    assert.deepEqual(open, { chat: 0, feed: 0 });
+
+    await gateways[2].kill();
+    await see('.why', 'They are incomplete: gw-3');
+    await Promise.all(gateways.map(gateway => gateway.kill()));
   },
 
   async 'a gateway without traffic shows the permits and the tenants of the fleet'() {

@@ -200,6 +200,35 @@ export async function startOverloaded() {
   return { gateways, stopLoad };
 }
 
+/** A fleet with two pools. The last two gateways each have a tunnel to both, which `open` counts by pool. */
+export async function startSockets() {
+  const upgrade = { connection: 'Upgrade', upgrade: 'websocket' };
+  const open = { chat: 0, feed: 0 };
+  const pools = [];
+  for (const name of Object.keys(open)) {
+    const server = http.createServer().unref();
+    server.on('upgrade', (_, socket) => {
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+      socket.on('data', () => socket.end()).on('error', () => {});
+    });
+    pools.push({ name, endpoints: [{ address: await listen(server) }] });
+  }
+  const routes = pools.map(({ name }) => ({ name, match: { path: `/${name}` }, pool: name }));
+  const gateways = await startMembers({ pools, routes });
+  for (const { address } of gateways.slice(1)) {
+    for (const { name } of pools) {
+      const [, socket] = await once(http.get(`http://${address}/${name}`, { headers: upgrade }), 'upgrade');
+      open[name]++;
+      socket.once('data', () => {
+        open[name]--; // The only frame is the gateway's Close.
+        socket.end();
+      });
+      socket.on('error', () => {});
+    }
+  }
+  return { gateways, open };
+}
+
 /** One gateway with 500 policies, all in use, and pools of 20 endpoints. */
 export async function startLarge(pools = 10) {
   const endpoints = await Promise.all(times(20, upstream));

@@ -117,7 +117,7 @@ function Traffic() {
 }
 
 function PoolList() {
-  const rows = useRankedPools('.now table', 'pools', 'overload')
+  const rows = useRankedPools('.now table', ['pools', 'overload'])
     .slice(0, 6)
     .map(pool =>
       t(

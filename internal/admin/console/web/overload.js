@@ -83,7 +83,7 @@ function load({ load, load_threshold: threshold }) {
 /** @param {{item: string}} props */
 function Queues({ item }) {
   const tenants = useData('status').value?.tenants;
-  const pools = useRankedPools('.queues', 'overload');
+  const pools = useRankedPools('.queues', ['overload']);
   const [shown, more] = useFirst(FIRST_ROWS)(pools);
   const asked = pools.slice(shown.length).filter(pool => pool.name === item);
   const bodies = [...shown, ...asked].map(pool => queue(pool, tenants?.[pool.name], pool.name === item));

@@ -3,7 +3,7 @@
 import { useAdmin, useData } from './api.js';
 import { act } from './dialog.js';
 import { figure, href, name, nothing, path, prose, t } from './el.js';
-import { age, ms, num, percent, span } from './format.js';
+import { age, count, ms, num, percent, span } from './format.js';
 import { h } from './lib/preact.js';
 import { loaded, Problems, useFirst, useFocus, useOrder, useSearch } from './parts.js';
 import { permitsOf } from './permits.js';
@@ -14,6 +14,9 @@ import { poolWaits } from './waits.js';
 /** More servers than this would slow each redraw. */
 const FIRST_ROWS = 1000;
 
+/** Also lists the endpoints that only other gateways have, and removed ones that are still in use. */
+const ALL = 'all=true';
+
 /** The share of errors from which a server counts as failing. */
 const FAILING = 0.05;
 
@@ -21,7 +24,10 @@ const FAILING = 0.05;
 export const isWell = e => e.verdict === 'healthy';
 
 /** @param {Endpoint} e */
-const isOut = e => !isWell(e) && e.state !== 'draining';
+const isOut = e => !['healthy', 'draining', 'removed'].includes(e.verdict);
+
+/** Gives an endpoint the fleet's figures. Its state and times stay this gateway's. @type {(e: Endpoint) => Endpoint} */
+const ofFleet = e => ({ ...e, ...e.fleet });
 
 /** The verdicts that count for the alert pool_down. @param {Endpoint} e */
 export const isDown = e => ['down', 'unhealthy', 'ejected'].includes(e.verdict);
@@ -43,25 +49,27 @@ export const errorCell = share => figure('Errors', percent(share), Number(share)
 /** Ranks a server: one that is out, one that fails, one that is drained, and then the others. @param {Endpoint} e */
 function trouble(e) {
   if (!isWell(e)) return isOut(e) ? 3 : 1;
-  return Number(errorShare(e)) > FAILING ? 2 : 0;
+  return Number(errorShare(e)) > FAILING || e.fleet?.disagreement ? 2 : 0;
 }
 
 /**
- * Returns the pools with their problems on some pages, the worst first.
+ * Returns the pools with the fleet's figures and their problems on some pages, the worst first.
  * @param {string} within see useOrder
  * @param {string[]} views
+ * @param {string} [query] of the call that lists the pools
  * @returns {RankedPool[]}
  */
-export function useRankedPools(within, ...views) {
+export function useRankedPools(within, views, query) {
   const problems = new Map(
     useData('status')
       .value?.problems.toReversed()
       .map(p => [p.href, p]),
   );
-  const pools = (useData('pools').value ?? []).map(pool => {
+  const pools = (useData('pools', query).value ?? []).map(pool => {
+    const endpoints = pool.endpoints.map(ofFleet);
     const problem = views.map(view => problems.get(href(view, pool.name))).find(Boolean);
-    const worst = views.includes('pools') ? Math.max(0, ...pool.endpoints.map(trouble)) : 0;
-    return { ...pool, problem, level: problem?.level ?? 0, worst };
+    const worst = views.includes('pools') ? Math.max(0, ...endpoints.map(trouble)) : 0;
+    return { ...pool, endpoints, problem, level: problem?.level ?? 0, worst };
   });
   return useOrder(pools, within, (a, b) => b.level - a.level || b.worst - a.worst);
 }
@@ -80,7 +88,8 @@ export function Pools({ item }) {
   const admin = useAdmin();
   const search = useSearch('Pool or address');
   const first = useFirst(FIRST_ROWS);
-  const found = useRankedPools('.endpoints', 'pools').flatMap(pool => {
+  const reading = useData('pools', ALL);
+  const found = useRankedPools('.endpoints', ['pools'], ALL).flatMap(pool => {
     const endpoints = pool.endpoints.filter(e => search.matches(pool.name) || search.matches(e.address));
     return endpoints.length || search.matches(pool.name) ? { pool, endpoints } : [];
   });
@@ -96,12 +105,12 @@ export function Pools({ item }) {
     t('th', 'Endpoint'),
     t('th.statecell', 'State'),
     t('th.breaker', 'Breaker'),
-    ['Requests/s', 'Errors', 'Latency', 'In flight'].map(label => t('th.num', label)),
+    ['Requests/s', 'Errors', 'Latency', 'In flight', 'Streams'].map(label => t('th.num', label)),
     admin && t('th.act', t('span.unseen', 'Actions')),
   ];
   const list = [
     t('h1', 'Pools'),
-    t('p.why.after', 'The endpoints’ numbers are this gateway’s, for the last minute.'),
+    t('p.why.after', coverage(reading.value?.[0])),
     h(Problems, { view: 'pools' }),
     t('div.tools', search.field),
     bodies.length
@@ -111,8 +120,19 @@ export function Pools({ item }) {
   ];
   return t(
     'div.inner',
-    loaded(useData('pools'), pools => (pools.length ? list : firstPool())),
+    loaded(reading, pools => (pools.length ? list : firstPool())),
   );
+}
+
+/** Says which gateways the numbers include. @param {Pool | undefined} pool */
+function coverage(pool) {
+  const gateways = pool?.gateways ?? 1;
+  const whose = gateways > 1 ? `the totals of ${gateways} gateways` : 'this gateway’s';
+  const missing = pool?.missing_gateways?.map(m => `${m.gateway} ${m.reason}`).join('; ');
+  return [
+    `The endpoints’ numbers are ${whose}, and rates cover the last minute.`,
+    missing && t('strong', ` They are incomplete: ${missing}.`),
+  ];
 }
 
 const firstPool = () =>
@@ -129,7 +149,7 @@ function Servers({ pool, endpoints, length, here, admin }) {
   const byName = Map.groupBy(pool.endpoints, e => e.name);
   const distinct = endpoints.map(e => (byName.get(e.name)?.length === 1 ? e : { ...e, name: e.address }));
   const sorted = useOrder(distinct, '.endpoints', (a, b) => trouble(b) - trouble(a));
-  const title = t('td', { colSpan: 7 + +admin }, h(PoolTitle, { pool, here }), poolWaits(pool));
+  const title = t('td', { colSpan: 8 + +admin }, h(PoolTitle, { pool, here }), poolWaits(pool));
   return t(
     'tbody.pool',
     t('tr.group', title),
@@ -141,7 +161,9 @@ function Servers({ pool, endpoints, length, here, admin }) {
 const endpointRow = (pool, e, admin) => {
   const retry = Date.parse(e.retry_at ?? '') - Date.now();
   const why = [e.reason && `: ${e.reason}`, retry > 0 && `; retrying in ${span(retry)}`];
-  const since = e.state === 'healthy' ? e.failing_since : e.since;
+  const disagreement = e.fleet?.disagreement;
+  const streams = e.fleet?.streams ?? 0;
+  const since = !disagreement && (e.state === 'healthy' ? e.failing_since : e.since);
   const isClosed = e.breaker === 'closed';
   const where = [e.address !== e.name && e.address, e.zone].filter(Boolean).join(', ');
   return t(
@@ -150,9 +172,10 @@ const endpointRow = (pool, e, admin) => {
     t('th', name(e.name, 'key'), where && t('span.per', ` ${where}`)),
     t(
       'td.statecell',
-      { class: isWell(e) && 'well' },
+      { class: isWell(e) && !disagreement && 'well' },
       isWell(e) ? 'healthy' : t('strong', { class: isOut(e) && 'failed' }, e.verdict),
       t('span.why', !isWell(e) && since && ` for ${age(since)}`, why),
+      disagreement && t('div.why', `Gateways disagree: ${disagreement}`),
     ),
     t(
       'td.breaker',
@@ -163,9 +186,28 @@ const endpointRow = (pool, e, admin) => {
     errorCell(errorShare(e)),
     figure('Latency', ms(e.ewma_ms)),
     figure('In flight', num(e.in_flight)),
-    admin && t('td.act', act(drain(pool, e))),
+    figure('Streams', num(streams)),
+    admin &&
+      t(
+        'td.act',
+        e.state !== 'absent' && act(drain(pool, e)),
+        e.state === 'draining' && streams > 0 && act(closeStreams(pool, e, streams)),
+      ),
   );
 };
+
+const NO_REOPENING = 'Closed streams stay closed, but you can return the endpoint to service.';
+
+/** @type {(pool: Pool, e: Endpoint, streams: number) => import('./dialog.js').Action} */
+const closeStreams = (pool, e, streams) => ({
+  label: 'Close streams',
+  title: `Close the streams of ${e.name}`,
+  stake: `This closes ${count(streams, 'stream')} on all gateways. Clients that reconnect will reach another endpoint.`,
+  request: () => ['POST', `${path`pools/${pool.name}/endpoints/${e.name}`}/drain?close_streams=true`],
+  diff: [{ path: `pools.${pool.name}.endpoints.${e.name}.streams`, old: streams, new: 0 }],
+  final: NO_REOPENING,
+  done: `The streams of ${e.name} are closing.`,
+});
 
 /** @type {(pool: Pool, e: Endpoint) => import('./dialog.js').Action} */
 const drain = (pool, e) => {
@@ -184,11 +226,18 @@ const drain = (pool, e) => {
   let stake = 'The endpoint will stop receiving new requests.';
   if (isWell(e) && permitsOf(pool).waiting) stake += ' The pool is already full.';
   if (isLast) stake += ' This is the last healthy endpoint.';
+  const options = [
+    ['', 'Leave them open'],
+    ['close', 'Close them'],
+  ];
+  const streams = e.fleet?.streams;
   return {
     label: 'Drain',
     title: `Drain ${e.name}`,
     stake,
-    request: () => ['POST', `${url}/drain`],
+    fields: streams ? [{ name: 'streams', label: count(streams, 'open stream'), options }] : undefined,
+    request: values => ['POST', `${url}/drain${values.streams ? '?close_streams=true' : ''}`],
+    final: values => (values.streams ? NO_REOPENING : ''),
     done: `${e.name} is draining.`,
   };
 };

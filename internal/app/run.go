@@ -110,8 +110,9 @@ func serve(ctx context.Context, from origin, signals <-chan os.Signal, o Options
 			return a.stopOn(signals, cancel)
 		case s := <-signals:
 			if s != syscall.SIGHUP {
-				a.process.Log.Info("stopping", "signal", s.String(), "timeout", a.config.Conf().ShutdownTimeout)
-				systemd.Stopping()
+				conf := a.config.Conf()
+				a.process.Log.Info("stopping", "signal", s.String(), "timeout", conf.ShutdownTimeout)
+				systemd.Stopping(max(0, conf.ShutdownDelay) + conf.ShutdownTimeout + killMargin)
 				if s == syscall.SIGTERM {
 					a.delayStop(signals)
 				}
@@ -218,6 +219,9 @@ func (a *app) delayStop(signals <-chan os.Signal) {
 
 // stopGrace is the time for cleaning up beyond shutdown_timeout. The first 300 ms of it belong to the drain.
 const stopGrace = time.Second
+
+// killMargin is how long after shutdown_timeout systemd may kill the process.
+const killMargin = 5 * stopGrace
 
 // stopOn stops the gateway within shutdown_timeout plus stopGrace. A second Ctrl-C returns at once.
 func (a *app) stopOn(signals <-chan os.Signal, endLife func()) error {

@@ -50,6 +50,8 @@ type document struct {
 	relativeDataDir string // node.data_dir as the file has it, if it lies in dataHome
 	infersPayer     bool   // whether usage.by has its default in a file without plans
 
+	plainShutdown Duration // default of shutdown_timeout before the routes raised it, or 0 if the key is set
+
 	otel   otelNotes
 	review *Review // It is nil unless the configuration was loaded for a review.
 

@@ -42,6 +42,7 @@ func (c *Config) withFormerDefaults() *Config {
 		former.DefaultScope = ""
 	}
 	former.Node.DataDir = cmp.Or(c.source.relativeDataDir, c.Node.DataDir)
+	former.ShutdownTimeout = cmp.Or(c.source.plainShutdown, c.ShutdownTimeout)
 	if c.source.infersPayer {
 		former.Usage.By = nil
 	}

@@ -163,6 +163,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) *checker {
 	k.checkServiceCalls()
 	k.noteDefaults()
 	k.stretchTimeouts()
+	k.stretchShutdown()
 	k.checkShaping()
 	k.checkSwitches()
 	k.checkPolicies()

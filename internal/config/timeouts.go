@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"time"
@@ -112,4 +113,19 @@ func (c *Config) headTime(p *Pool) time.Duration {
 		return wait + head
 	}
 	return head
+}
+
+// stretchShutdown makes the default of shutdown_timeout long enough for a model's answer. It follows stretchTimeouts.
+func (k *checker) stretchShutdown() {
+	c := k.c
+	if k.given("shutdown_timeout") {
+		c.source.plainShutdown = 0
+		return
+	}
+	c.source.plainShutdown = c.ShutdownTimeout
+	for i := range c.Routes {
+		if r := &c.Routes[i]; r.API != "" {
+			c.ShutdownTimeout = max(c.ShutdownTimeout, cmp.Or(r.Timeout, modelTimeout)) // A shutdown must end even if a call need not.
+		}
+	}
 }

@@ -46,7 +46,7 @@ type Config struct {
 	Events          Events        `yaml:"events" doc:"sends events to Kafka and webhooks in the CloudEvents format"`
 	Alerts          Alerts        `yaml:"alerts" doc:"notifies you when problems start and when they are resolved"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
-	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long to wait for in-flight requests after SIGTERM"`
+	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" auto:"plain" doc:"how long to wait for in-flight requests after SIGTERM. If omitted or 'auto', it grows to the longest timeout of a route with 'api'"`
 	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while reporting not ready, so that load balancers can remove it. shutdown_timeout starts after this delay. 'auto' is 5s in a Kubernetes pod and 0s elsewhere"`
 
 	ErrorPages []ErrorPage `yaml:"error_pages" sparse:"view" doc:"pages that browsers get with the gateway's own errors; the first match wins. The status and Retry-After stay, and other clients still get JSON"`

@@ -60,6 +60,18 @@ func TestChartRenders(t *testing.T) {
 			has:   []string{"kind: StatefulSet", "kind: Secret", "kind: PodDisruptionBudget", "terminationGracePeriodSeconds: 60"},
 			lacks: []string{"configMap: {name: weir}", "kind: Role", "automountServiceAccountToken: true", "kind: ServiceMonitor", "kind: Job"},
 		},
+		"a model API": {
+			values: "config: {pools: [{name: a, demo: {}}], routes: [{name: a, pool: a, api: openai}]}",
+			has:    []string{"shutdown_timeout: 600s", "terminationGracePeriodSeconds: 630"},
+		},
+		"a slow model": {
+			values: "config: {pools: [{name: a, demo: {}}], routes: [{name: a, pool: a, api: openai, timeout: 1h30m}]}",
+			has:    []string{"shutdown_timeout: 5400s", "terminationGracePeriodSeconds: 5430"},
+		},
+		"a model API and a written timeout": {
+			values: "{shutdown: {timeoutSeconds: 20}, config: {pools: [{name: a, demo: {}}], routes: [{name: a, pool: a, api: openai}]}}",
+			has:    []string{"shutdown_timeout: 20s", "terminationGracePeriodSeconds: 50"},
+		},
 		"a load balancer": {values: "service: {type: LoadBalancer}", has: []string{"minReadySeconds: 25"}},
 		"existing secrets": {
 			values: "{replicas: null, existingSecret: keys, postgres: {existingSecret: db-app}, importUsage: {pods: [3]}, serviceMonitor: {enabled: true}}",

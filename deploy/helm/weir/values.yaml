@@ -43,7 +43,8 @@ importUsage:
 
 shutdown:
   delaySeconds: 25 # how long a stopping gateway keeps serving, so that Services and load balancers can remove it
-  timeoutSeconds: 30 # how long in-flight requests then have to finish
+  # How long in-flight requests then have to finish. The default is 30, or the longest timeout of a route with api.
+  timeoutSeconds: null
 
 service:
   type: ClusterIP

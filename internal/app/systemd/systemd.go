@@ -5,7 +5,9 @@ package systemd
 import (
 	"bytes"
 	"io"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/coreos/go-systemd/v22/journal"
@@ -21,7 +23,10 @@ func Status(status string) { notify(statusField(status)) }
 func Reloading() { notify(daemon.SdNotifyReloading, daemon.SdNotifyMonotonicUsec()) }
 
 // Stopping begins the shutdown.
-func Stopping() { notify(daemon.SdNotifyStopping, statusField("stopping")) }
+// It also extends the unit's TimeoutStopSec, if that is shorter than within.
+func Stopping(within time.Duration) {
+	notify(daemon.SdNotifyStopping, statusField("stopping"), "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(within.Microseconds(), 10))
+}
 
 func statusField(text string) string { return "STATUS=" + strings.Join(strings.Fields(text), " ") }
 

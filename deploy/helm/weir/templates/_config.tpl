@@ -48,7 +48,7 @@ cluster:
   advertise: ${POD_IP}
   join: ["{{ include "weir.name" . }}-peers.{{ .Release.Namespace }}.svc:7946"]
 shutdown_delay: {{ .Values.shutdown.delaySeconds }}s
-shutdown_timeout: {{ .Values.shutdown.timeoutSeconds }}s
+shutdown_timeout: {{ include "weir.shutdownSeconds" . }}s
 {{- if include "weir.postgresSecret" . }}
 control:
   postgres: file:/var/run/secrets/postgres/{{ .Values.postgres.key }}

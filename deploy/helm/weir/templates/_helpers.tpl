@@ -22,6 +22,28 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ ternary 3 (max 3 .Values.shutdown.delaySeconds) (eq .Values.service.type "ClusterIP") }}
 {{- end -}}
 
+{{/* shutdown_timeout in seconds. The default follows the routes with api, as weir's own does. */}}
+{{- define "weir.shutdownSeconds" -}}
+{{- $longest := 30 -}}
+{{- range (.Values.config | default dict).routes -}}
+{{- if .api -}}
+{{- $timeout := include "weir.seconds" .timeout | int -}}
+{{- $longest = max $longest ($timeout | default (max 600 (include "weir.seconds" .attempt_timeout))) -}}
+{{- end -}}
+{{- end -}}
+{{- .Values.shutdown.timeoutSeconds | default $longest | int -}}
+{{- end -}}
+
+{{/* A duration such as 1h30m in whole seconds, or 0 if the value is not a duration. */}}
+{{- define "weir.seconds" -}}
+{{- $units := dict "ms" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 -}}
+{{- $sum := 0 -}}
+{{- range regexFindAll "[0-9.]+(ms|s|m|h|d)" (toString .) -1 -}}
+{{- $sum = addf $sum (mulf (regexFind "[0-9.]+" .) (get $units (regexFind "[a-z]+" .))) -}}
+{{- end -}}
+{{- ceil $sum | int -}}
+{{- end -}}
+
 {{- define "weir.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default "devel" }}
 {{- end -}}

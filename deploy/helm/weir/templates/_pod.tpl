@@ -12,7 +12,7 @@ spec:
   {{- include "weir.commonPodSpec" . | nindent 2 }}
   automountServiceAccountToken: {{ ne (include "weir.discoveredNamespaces" .) "" }}
   # A gateway ends within a second of its timeout.
-  terminationGracePeriodSeconds: {{ add .Values.shutdown.delaySeconds .Values.shutdown.timeoutSeconds 5 }}
+  terminationGracePeriodSeconds: {{ add .Values.shutdown.delaySeconds (include "weir.shutdownSeconds" .) 5 }}
   affinity: {{- toYaml .Values.affinity | nindent 4 }}
   topologySpreadConstraints:
     {{- with .Values.topologySpreadConstraints }}

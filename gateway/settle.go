@@ -29,7 +29,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 
 	// Metrics.
-	metrics, failed := x.routeMetrics(), out.Reason != verdict.Pass
+	metrics, failed := x.routeMetrics(), out.Reason != verdict.Pass && !out.Ended.IsRoutine()
 	out.BytesIn += x.client.BytesRead()
 	metrics.Observe(telemetry.MethodOf(req.Method()), out.Status, end.Sub(req.Start), out.BytesIn, out.BytesOut)
 	if x.abandoned {

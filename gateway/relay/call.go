@@ -27,6 +27,10 @@ func (r *Relay) noteCall() {
 	isHTTP2 := r.conn.HTTP2() && r.Client.HTTP2
 	r.isCall = isHTTP2 && r.Request.Method() == http.MethodPost && r.Request.IsGRPC()
 	r.Visit.SetCall(r.isCall)
+	if r.isCall && r.Visit.LongPoll { // The route says that this is a watch, which may never get its response head.
+		r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, &r.conn.Conn)
+		r.watchUnansweredCall(nil)
+	}
 }
 
 // relaysCall reports whether the endpoint has answered a gRPC call as one, and its status is still to come.
@@ -70,7 +74,7 @@ func (r *Relay) lookAtUpload() {
 	if w.upload.end() != mono.Never {
 		return
 	}
-	r.watchCall(w.upload)
+	r.watchUnansweredCall(w.upload)
 	if !r.Visit.Preemptible { // Another request may take a preemptible one's permit at any time.
 		r.Visit.BecomeStream(mono.Now()) // under the lock on purpose: it keeps the relay's goroutine inside roundTrip
 	}

@@ -96,15 +96,17 @@ func (r *Relay) refuseEndedCall(result pool.Result) pool.Result {
 	return pool.Result{Fault: pool.FaultClient, Client: v, Sent: true, UploadEnd: result.UploadEnd}
 }
 
-// watchCall lets shutdowns, reloads and drains end the call. upload is nil unless the response has yet to begin.
+// watchCall lets shutdowns, reloads and drains end the call. upload may be nil; see watchedCall.
 func (r *Relay) watchCall(upload *upload) {
-	c := &r.call
-	if upload != nil {
-		c.waitingSince.Store(int64(r.Visit.Begun))
-	}
-	if c.watch == nil {
+	if c := &r.call; c.watch == nil {
 		c.watch = r.Tunnels.StartCall(r.place(), watchedCall{r, upload}, &r.permit, r.Visit.HasCallDeadline())
 	}
+}
+
+// watchUnansweredCall is watchCall before the response has begun.
+func (r *Relay) watchUnansweredCall(upload *upload) {
+	r.call.waitingSince.Store(int64(r.Visit.Begun))
+	r.watchCall(upload)
 }
 
 // unwatchCall undoes watchCall, if that was called.
@@ -141,7 +143,7 @@ func (r *Relay) awaitCallPiece() ([]byte, error) {
 // watchedCall implements [tunnel.CallRelay].
 type watchedCall struct {
 	relay  *Relay
-	upload *upload // nil if the watch began with the response
+	upload *upload // the open request that has shown the call to be a stream, or nil
 }
 
 func (w watchedCall) SilentSince() mono.Time {

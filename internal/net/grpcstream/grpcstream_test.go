@@ -6,6 +6,19 @@ import (
 	"testing"
 )
 
+func TestFinishMessage(t *testing.T) {
+	const first = "\x00\x00\x00\x00\x03abc"
+	stream := []byte(first + "\x00\x00\x00\x00\x01d")
+	for read := range len(first) + 1 {
+		var s Scanner
+		s.Scan(stream[:read])
+		want := (len(first) - read) % len(first)
+		if got := s.FinishMessage(stream[read:]); got != want || s.InMessage() {
+			t.Errorf("after %d bytes it took %d more, want %d; InMessage is %v", read, got, want, s.InMessage())
+		}
+	}
+}
+
 func TestScannerWithAnyPieceSize(t *testing.T) {
 	var stream []byte
 	var ends []int

@@ -23,7 +23,13 @@ import (
 // lookUp compiles a pool named api, and looks its endpoints up.
 func lookUp(t *testing.T, r *Registry, pool string) (*Set, config.Faults) {
 	t.Helper()
-	conf := parse(t, "routes: [{name: all, pool: api}]\npools: [{name: api, "+pool+"}]")
+	return lookUpAll(t, r, "{name: api, "+pool+"}")
+}
+
+// lookUpAll is lookUp for a list of pools.
+func lookUpAll(t *testing.T, r *Registry, pools string) (*Set, config.Faults) {
+	t.Helper()
+	conf := parse(t, "routes: [{name: all, respond: {body: ok}}]\npools: ["+pools+"]")
 	rules, err := request.NewRules(conf, limiter.NewHasher([16]byte{}), nil)
 	if err != nil {
 		t.Fatal(err)

@@ -9,26 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/internal/net/conn"
 	"weir/internal/telemetry"
-	"weir/limiter"
 )
 
 // installPools installs a list of pools, after the look-ups of a real reload.
 func installPools(t *testing.T, r *Registry, pools string) *Set {
 	t.Helper()
-	conf := parse(t, "routes: [{name: all, respond: {body: ok}}]\npools: ["+pools+"]")
-	rules, err := request.NewRules(conf, limiter.NewHasher([16]byte{}), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := r.Compile(conf, rules)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.LookUp(t.Context(), s)
+	s, _ := lookUpAll(t, r, pools)
 	r.Install(s, mono.Now())()
 	return s
 }

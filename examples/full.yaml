@@ -547,7 +547,7 @@ policies:                       # limits; a request is charged to every policy t
     cost: "1"                   # CEL expression for a request's cost in units; must return a non-negative integer
     #settle: 'response.headers["x-cost"]' # CEL for the actual cost; the difference is charged or refunded. gRPC calls have request.messages
     action: reject              # what to do with requests over the limit. reject returns 429; queue waits up to max_wait before returning 429; tag forwards the request with a Weir-Limited header
-    max_wait: 0s                # maximum wait with action: queue, up to 1m; a longer wait rejects fewer requests but keeps more in the queue
+    max_wait: 0s                # maximum wait with action: queue, or pause of a stream under a limit on messages, up to 1m; a longer wait rejects fewer requests but keeps more in the queue
     order: arrival              # who goes first in that queue: arrival | fair, which is by priority, tenant and weight
     priority: normal            # queue priority: critical | high | normal | low; defaults to the route's
     overrides:                  # a different limit or mode for some requests; the first match that sets each one wins. Not inherited

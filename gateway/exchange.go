@@ -309,12 +309,16 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	if r.Caller.Proof != request.NotAsked || r.Caller.IsFromProxy {
 		x.describeCaller(e)
 	}
-	if x.limit != nil {
-		e.Policy = x.limit.Policy
-		e.LimitWindow = x.limit.Window
-		if x.limit.Units != nil {
+	stream := x.bill.StreamOutcome()
+	e.MessagePauses = stream.Pauses
+	e.Limit += stream.Paused
+	e.DelayedBy = cmp.Or(stream.PausedBy, e.DelayedBy)
+	if limit := cmp.Or(x.limit, stream.ClosedBy); limit != nil {
+		e.Policy = limit.Policy
+		e.LimitWindow = limit.Window
+		if limit.Units != nil {
 			e.HasLimit = true
-			e.LimitUnits = x.limit.Units()
+			e.LimitUnits = limit.Units()
 		}
 	}
 	e.Shadow = r.ShadowRefusals

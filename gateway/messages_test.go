@@ -191,7 +191,7 @@ func TestSettleSocketAsItGoes(t *testing.T) {
 		frame := frameOf(2, "x", masked)
 		must(io.WriteString(sender, strings.Repeat(frame, 20)))
 		must(io.ReadFull(receiver, make([]byte, 20*len(frame))))
-		eventually(t, func() bool { // it pays once a second, when bytes pass; a ping is no message
+		eventually(t, func() bool { // a ping is no message
 			must(io.WriteString(sender, frameOf(9, "", masked)))
 			return g.spent() == want
 		})

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 
+	"weir/gateway/relay/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/grpc"
@@ -80,7 +81,8 @@ func (x *exchange) routeMetrics() *telemetry.Route {
 // record counts a request that has ended in the books.
 func (x *exchange) record(end mono.Time) {
 	out, broke := &x.relay.Outcome, x.broke()
-	if out.Reason == verdict.Limited || x.owesNothing() && !broke {
+	wasRefused := out.Reason == verdict.Limited && out.Ended != tunnel.Limited
+	if wasRefused || x.owesNothing() && !broke {
 		x.bill.Record(&usage.Counts{Refused: 1})
 		return
 	}

@@ -3,7 +3,6 @@ package policy
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"weir/gateway/request"
@@ -25,6 +24,7 @@ type Fields = cost.Fields
 //
 //	Open                   once the route is known
 //	Charge                 before the request is sent on; FindPayer replaces it if the request is refused earlier
+//	Stream                 if the messages of a gRPC call or a WebSocket count
 //	Begin, Piece..., End   as the response passes; Correct replaces End if the client doesn't get all of it
 //	Settle or Refund       always
 //	Record                 for the books
@@ -39,10 +39,7 @@ type Bill struct {
 	local  limiter.Charge // a step for each use
 	remote *remote        // allocated on first use
 
-	// These are used only if correctable.
-	resp   cost.Response
-	paying sync.Mutex // guards paidAt, and the costs of a running stream
-	paidAt mono.Time
+	resp cost.Response // used only if correctable
 
 	reserved []cost.Reservation // The registry points into it until the request ends.
 
@@ -156,6 +153,9 @@ func (b *Bill) Refund(now mono.Time) {
 	if b.closing == refunded {
 		b.tapeEnd(now)
 	}
+	if isOpen && b.stream != nil {
+		b.refundStream(now)
+	}
 	b.leaveLines(now)
 	b.local.Refund(now)
 	if b.usesStore() {
@@ -184,7 +184,6 @@ func (b *Bill) Reset() {
 		b.release()
 		b.dropBody()
 		b.resp = cost.Response{}
-		b.paidAt = 0
 	}
 	if len(b.values.list) > 0 {
 		b.values.reset()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -12,47 +11,6 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )
-
-const byMessages = `policies: [{name: by-message, algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
-`
-
-// A running call pays about once a second, and never more than its final cost.
-func TestSettleAsItGoes(t *testing.T) {
-	g := newRegistry(t, oneRoute+byMessages)
-	c := &call{method: "POST", path: "/", fields: map[string]string{"content-type": "application/grpc"}}
-	spent := func() int64 { return 1_000_000 - left(t, g, "by-message", c) }
-	b, _ := c.charge(g)
-	now := mono.Now()
-	f := func(messages int64, later time.Duration, want int64) {
-		t.Helper()
-		b.Messages(0, messages, now.Add(later))
-		expect(t, later.String(), spent(), want)
-	}
-	f(0, 0, 10)
-	f(0, 1100*time.Millisecond, 10) // nothing is given back while it goes on
-	f(3, 1500*time.Millisecond, 10)
-	f(0, 2200*time.Millisecond, 300)
-	f(2, 2300*time.Millisecond, 300)
-	f(0, 3300*time.Millisecond, 500)
-	f(0, 5*time.Second, 500)
-	b.Piece(make([]byte, 5), 5)
-	b.End(5)
-	expect(t, "at the end", spent(), 600)
-
-	b, _ = c.charge(g)
-	b.RequestPiece(make([]byte, 15))
-	b.Unanswered(200, 0)
-	expect(t, "unanswered", spent(), 603)
-
-	b, _ = plain.charge(g)
-	expect(t, "counted", b.BeginWebSocket(), true)
-	var both sync.WaitGroup
-	both.Go(func() { b.Messages(1, 0, now) })
-	both.Go(func() { b.Messages(0, 1, now.Add(time.Second)) })
-	both.Wait()
-	b.End(0)
-	expect(t, "WebSocket", spent(), 704)
-}
 
 func TestCostFromJSON(t *testing.T) {
 	var b Bill

@@ -76,11 +76,15 @@ func (b *Bill) terms(u *use) turns.Terms {
 
 // newWaiter describes the request as a pool's queue does.
 func (b *Bill) newWaiter(u *use, arrived mono.Time, signal chan struct{}) *turns.Waiter {
+	return &turns.Waiter{Class: b.classAt(u), Units: max(1, u.n), Arrived: arrived, Signal: signal}
+}
+
+func (b *Bill) classAt(u *use) shaping.Class {
 	class := b.set.tenants.Class(b.req)
 	if !u.p.fair {
 		class.Band = shaping.Normal
 	}
-	return &turns.Waiter{Class: class, Units: max(1, u.n), Arrived: arrived, Signal: signal}
+	return class
 }
 
 // latest returns when the request's own time runs out, or mono.Never.

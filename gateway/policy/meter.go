@@ -203,8 +203,11 @@ func (b *Bill) payerKey() limiter.Key {
 }
 
 // Progress counts a running stream with its bytes so far, so that each part belongs to its own minute and survives a crash.
-// Calls must not overlap with each other or with Messages.
+// Calls must not overlap.
 func (b *Bill) Progress(bytesIn, bytesOut int64) {
+	if b.stream != nil && b.WantsResponse() {
+		b.stream.report(b.uses)
+	}
 	used := usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}
 	if b.calls == nil {
 		b.record(&used, false)

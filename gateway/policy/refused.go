@@ -10,6 +10,7 @@ import (
 	"weir/gateway/policy/refusals"
 	"weir/gateway/request"
 	"weir/internal/base/credential"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 
@@ -32,6 +33,8 @@ const (
 	penaltyRefusal
 	outageRefusal
 	badRequestRefusal
+	pauseRefusal // of a stream's messages
+	closeRefusal // likewise
 )
 
 // noteRefusals records the use that has refused r, unless that is -1, and those that would have if they were enforced.
@@ -61,13 +64,18 @@ func (b *Bill) noteShadowRefusals(r *request.Request, ds []limiter.Decision) {
 
 // noteRefusal records that use at has refused r.
 func (b *Bill) noteRefusal(r *request.Request, at int) {
-	var flags refusalFlags
-	if b.penalties.refused {
-		flags = penaltyRefusal
-	} else if b.failedClosed() {
-		flags = outageRefusal
+	b.set.recordRefusal(r, &b.uses[at], b.refusalFlags())
+}
+
+// refusalFlags returns the properties of the last take's refusal.
+func (b *Bill) refusalFlags() refusalFlags {
+	switch {
+	case b.penalties.refused:
+		return penaltyRefusal
+	case b.failedClosed():
+		return outageRefusal
 	}
-	b.set.recordRefusal(r, &b.uses[at], flags)
+	return 0
 }
 
 // noteShadowBadRequest records that p, which is in shadow mode for r, would have answered r with 400, 413 or 415 if it were
@@ -96,21 +104,48 @@ func (s *Set) recordRefusal(r *request.Request, u *use, flags refusalFlags) {
 		return
 	}
 	limit := u.v.appliedLimit()
+	if fingerprint := u.fingerprint(r, flags, limit); !store.Repeat(fingerprint) {
+		r = cmp.Or(u.call, r)
+		source := sourceOf(u.v, s.entitlementOf(r.Caller.Plan, r.Caller.Customer), r.Start)
+		subject := s.describeRefusal(r, u, flags, limit, source)
+		subject.Key = offenderName(r, u.p)
+		s.addRefusal(fingerprint, subject, limit)
+	}
+}
+
+// recordRefusalLocked is Set.recordRefusal for a stream's messages.
+func (s *Stream) recordRefusalLocked(l *messageLimit, flags refusalFlags) {
+	store := s.set.registry.Refusals
+	if store == nil {
+		return
+	}
+	limit := l.v.appliedLimit()
+	if fingerprint := l.fingerprint(s.request, flags, limit); !store.Repeat(fingerprint) {
+		source := sourceOf(l.v, s.entitlement(s.set.registry.current.Load()), s.refreshed)
+		if source == sourceRequest { // The numbers have changed since the last refresh.
+			source = sourcePolicy
+		}
+		subject := s.set.describeRefusal(s.request, &l.use, flags, limit, source)
+		subject.Key = l.keyName
+		s.set.addRefusal(fingerprint, subject, limit)
+	}
+}
+
+// fingerprint returns a hash of all that tells one row of refusals from another.
+func (u *use) fingerprint(r *request.Request, flags refusalFlags, limit int64) uint64 {
 	fingerprint := u.key.Lo ^ (u.v.salt + uint64(limit)<<8 + uint64(flags))
 	if name := r.Caller.CustomerName(); name != "" {
 		fingerprint ^= maphash.String(policySeed, name)
 	}
-	if !store.Repeat(fingerprint) {
-		s.addRefusal(fingerprint, cmp.Or(u.call, r), u, flags, limit)
-	}
+	return fingerprint
 }
 
-func (s *Set) addRefusal(fingerprint uint64, r *request.Request, u *use, flags refusalFlags, limit int64) {
+func (s *Set) addRefusal(fingerprint uint64, subject refusals.Subject, limit int64) {
 	var adapted int64
-	if limit != u.v.Limit {
+	if limit != subject.Limit {
 		adapted = limit
 	}
-	s.registry.Refusals.Add(fingerprint, s.describeRefusal(r, u, flags, limit), adapted)
+	s.registry.Refusals.Add(fingerprint, subject, adapted)
 }
 
 // appliedLimit returns v's limit, which an adaptive policy may have changed.
@@ -127,15 +162,15 @@ func (v *variant) adaptedLimit() int64 {
 	return max(1, int64(math.Round(min(factor*float64(v.Limit), math.MaxInt64/2))))
 }
 
-func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, limit int64) refusals.Subject {
+// describeRefusal returns a refusal without its key.
+func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, limit int64, source string) refusals.Subject {
 	p, v := u.p, u.v
 	subject := refusals.Subject{
-		Key:      offenderName(r, p),
 		Customer: strings.Clone(s.customerName(r.Caller.CustomerName())),
 		Policy:   p.Name,
 		IsShadow: flags&shadowRefusal != 0,
 		Reason:   refusals.OverLimit,
-		Source:   s.sourceOf(v, r),
+		Source:   source,
 		Limit:    v.Limit,
 		Burst:    v.Burst,
 		Window:   p.window,
@@ -146,6 +181,13 @@ func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, li
 		subject.Reason = refusals.BadRequest
 	case flags&outageRefusal != 0:
 		subject.Reason = refusals.StoreUnavailable
+	case flags&pauseRefusal != 0:
+		subject.Reason = refusals.StreamPaused
+	case flags&closeRefusal != 0:
+		subject.Reason = refusals.StreamClosed
+	}
+	switch {
+	case flags&(badRequestRefusal|outageRefusal) != 0:
 	case flags&penaltyRefusal != 0:
 		subject.Source = sourcePenalty
 	case limit < v.Limit:
@@ -154,9 +196,9 @@ func (s *Set) describeRefusal(r *request.Request, u *use, flags refusalFlags, li
 	return subject
 }
 
-// sourceOf says where the numbers that v has for r come from.
-func (s *Set) sourceOf(v *variant, r *request.Request) string {
-	numbers, from := s.entitlementOf(r.Caller.Plan, r.Caller.Customer).numbers(v.listed, r.Start)
+// sourceOf says where the numbers that v has for a caller come from.
+func sourceOf(v *variant, e entitlement, now mono.Time) string {
+	numbers, from := e.numbers(v.listed, now)
 	switch {
 	case numbers != v.declared:
 		return sourceRequest

@@ -219,6 +219,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		if !reused {
 			p.cell = g.hub.Policy(p.Name, p.Mode)
 		}
+		if p.countsMessages() && !p.off && !p.soft {
+			p.cellIn(false).LimitsMessages()
+		}
 		for _, v := range p.limiters() {
 			inUse[v.limiter] = true
 			if v.strict != nil {

@@ -4,15 +4,12 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"time"
 
 	"weir/gateway/request"
 	"weir/gateway/request/cost"
 	"weir/internal/base/mono"
 	"weir/internal/match/expr"
 )
-
-const correctEvery = time.Second // how often a running stream pays for its messages
 
 // correction is the part of a bill that says what its costs need of the response.
 type correction struct {
@@ -23,6 +20,7 @@ type correction struct {
 	wantsUpload   bool
 	upload        uploader // set if wantsUpload, and the client sends the body itself
 	tokens        cost.Metered
+	stream        *Stream // nil until messages pass
 }
 
 // uploader is a Client that counts the bytes of its request's body. Only the goroutine that reads the body may ask.
@@ -78,6 +76,9 @@ func (b *Bill) Begin(status int, fields Fields) {
 	b.dropBody()
 	b.Ending = cost.ClientLeft
 	b.resp.Begin(status, fields)
+	if b.stream != nil {
+		b.stream.begin(status, fields)
+	}
 	if b.tokens.Awaited {
 		b.resp.ExpectTokens()
 	}
@@ -99,13 +100,11 @@ func (b *Bill) Trailers(trailers Fields) {
 	}
 }
 
-// Piece takes a piece of the response's body: it calls Keep and counts gRPC messages. sent is the body bytes passed on so far.
+// Piece takes a piece of the response's body, and calls Keep. sent is the body bytes passed on so far.
 func (b *Bill) Piece(p []byte, sent int64) {
 	b.Keep(p)
-	if b.resp.Counting {
-		b.resp.Sent = sent
-		b.resp.Out.Scan(p)
-		b.Messages(0, 0, mono.Now())
+	if b.stream != nil {
+		b.stream.noteSent(sent)
 	}
 }
 
@@ -134,37 +133,10 @@ func (b *Bill) Tunneled(bytesIn int64) {
 	}
 }
 
-// RequestPiece follows each read of the request's body. It notes the bytes received, and counts the gRPC messages in the piece.
-// It may run in the upload's goroutine.
-func (b *Bill) RequestPiece(p []byte) {
+// NoteUpload follows each read of the request's body, and notes the bytes received. It may run in the upload's goroutine.
+func (b *Bill) NoteUpload() {
 	if b.upload != nil {
 		b.resp.Received.Store(b.upload.BytesRead())
-	}
-	if b.resp.Counting {
-		b.resp.In.Scan(p)
-	}
-}
-
-// BeginWebSocket follows Begin for a WebSocket. It reports whether some cost depends on calls to Messages.
-func (b *Bill) BeginWebSocket() bool {
-	b.resp.Counting = b.wantsMessages
-	return b.wantsMessages
-}
-
-// Messages counts messages from (in) and to (out) the client. It charges for them about once a second, so a long stream does not
-// run on credit. Both directions of a tunnel may call it at once.
-func (b *Bill) Messages(in, out int64, now mono.Time) {
-	b.resp.In.Add(in)
-	b.resp.Out.Add(out)
-	if !b.WantsResponse() || !b.paying.TryLock() {
-		return
-	}
-	defer b.paying.Unlock()
-	if b.paidAt == 0 {
-		b.paidAt = now
-	} else if now.Sub(b.paidAt) >= correctEvery {
-		b.paidAt = now
-		b.reprice(running, now)
 	}
 }
 
@@ -180,6 +152,7 @@ func (b *Bill) End(sent int64) {
 func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
 		b.corrected = true
+		b.endStream()
 		b.resp.End(sent, whole)
 		b.resp.Ending = b.Ending
 		leave, _ := b.set.registry.enterCount(b.req)
@@ -239,7 +212,12 @@ func (b *Bill) Failed(status int, fields Fields, sent int64) {
 }
 
 // Reopen lets another response correct the costs again, when the first was withheld and a fallback pool is tried.
-func (b *Bill) Reopen() { b.corrected = false }
+func (b *Bill) Reopen() {
+	b.corrected = false
+	if b.stream != nil {
+		b.stream.setOver(false)
+	}
+}
 
 // Unanswered charges for the gRPC messages, the tokens, the upload and the server's time of a request that reached an endpoint, but gets the gateway's own
 // reply. Otherwise leaving early would be a way to pay less.
@@ -247,6 +225,7 @@ func (b *Bill) Unanswered(status int, sent int64) {
 	isMeasured := b.resp.Counting || b.WantsServerTime || b.wantsUpload || b.resp.ModelCall != nil
 	if isMeasured && b.WantsResponse() {
 		b.corrected = true
+		b.endStream()
 		b.dropBody()
 		b.resp.Begin(status, nil)
 		b.resp.Sent = sent
@@ -263,13 +242,12 @@ type stage uint8
 const (
 	answered   stage = iota // all
 	unanswered              // those that count messages or tokens, and upwards those that read the upload or the server's time
-	running                 // those that count messages, and only upwards
 )
 
 // reprice evaluates the settle expressions. One that fails leaves its charge as it is.
 func (b *Bill) reprice(at stage, now mono.Time) {
 	b.resp.Waited = b.ServerTime
-	if b.tokens.Awaited && at != running {
+	if b.tokens.Awaited {
 		// A policy that settles by tokens reports the same failure itself.
 		if err := b.tokens.Settle(&b.resp); err != nil && !slices.ContainsFunc(b.uses, use.settlesByTokens) {
 			b.set.registry.unreported.Note(cost.Policy{Name: b.req.Route}, b.resp.Status(), err, now)
@@ -296,11 +274,13 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			n = 0
 		}
 		mayHaveOutput := b.resp.Status() < http.StatusBadRequest || b.resp.WasLeft()
-		if err != nil && at != running && mayHaveOutput {
+		if err != nil && mayHaveOutput {
 			b.chargeWholeEstimate(i, now)
 		}
 		switch {
-		case (at == running || byMeasure) && (err != nil || n <= u.n):
+		case byMeasure && (err != nil || n <= u.n):
+			continue
+		case err != nil && u.p.countsMessages() && !b.resp.Counting: // A request without messages pays its cost.
 			continue
 		case err != nil && b.resp.WasLeft(): // Nothing is wrong with the expression or the server.
 			u.p.cell.Estimated()
@@ -313,7 +293,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		case u.settlesByTokens() && b.resp.Unreported() != nil:
 			u.p.cell.Estimated()
 			b.set.registry.estimates.Note(u.p.settleState(), b.resp.Status(), b.resp.Unreported(), now)
-		case at != running:
+		default:
 			u.p.cell.Settled()
 		}
 		u.repriced = true
@@ -412,6 +392,9 @@ func (b *Bill) correctStep(i int, n int64, now mono.Time) {
 	if b.places != nil {
 		b.chargeTenant(i, n)
 		n = b.shareSurplus(i, n)
+	}
+	if b.stream != nil {
+		n = b.stream.unpaid(i, n, now)
 	}
 	n += min(b.uses[i].donated, math.MaxInt64-n)
 	switch v := b.uses[i].v; {

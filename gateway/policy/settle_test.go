@@ -38,7 +38,7 @@ func TestUploadIsSettled(t *testing.T) {
 		b.Charge(g.current.Load().ForRoute("all"), plain.request(g), client)
 		if c.later > 0 {
 			client.sent += c.later
-			b.RequestPiece(nil)
+			b.NoteUpload()
 		}
 		c.end(&b)
 		b.Settle(mono.Now())

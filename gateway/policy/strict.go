@@ -36,17 +36,18 @@ const (
 
 // remote is the part of a bill that the store decides: the policies with scope: strict.
 type remote struct {
-	store     strictStore // nil counts as an outage
-	usedUp    *usedup.Table
-	failure   error // error of a call that the store may still charge, or nil
-	steps     []remoteStep
-	asks      []strict.Ask       // by step
-	answers   []strict.Answer    // by step
-	fallback  limiter.Charge     // counts during an outage
-	decisions []limiter.Decision // of the whole bill
-	answered  mono.Time          // end of the last call
-	chargedBy ledger
-	closed    bool // refused by on_outage: closed, so waiting won't help
+	store      strictStore // nil counts as an outage
+	usedUp     *usedup.Table
+	failure    error // error of a call that the store may still charge, or nil
+	steps      []remoteStep
+	asks       []strict.Ask       // by step
+	answers    []strict.Answer    // by step
+	fallback   limiter.Charge     // counts during an outage
+	decisions  []limiter.Decision // of the whole bill
+	answered   mono.Time          // end of the last call
+	chargedBy  ledger
+	isInOutage bool // whether the last take was decided without the store
+	closed     bool // refused by on_outage: closed, so waiting won't help
 }
 
 // usesStore reports whether the store decides some step.
@@ -76,6 +77,7 @@ func (r *remote) take(b *Bill, refused int, now mono.Time) int {
 	local := &b.local
 	r.decisions = append(r.decisions[:0], local.Decisions()...)
 	r.chargedBy, r.closed = notCharged, false
+	r.isInOutage = false
 	if refused >= 0 {
 		r.skipAll()
 		return refused
@@ -146,6 +148,7 @@ func (r *remote) ask(b *Bill, now mono.Time) int {
 
 // outage is ask without the store: each policy follows its on_outage.
 func (r *remote) outage(b *Bill, now mono.Time) int {
+	r.isInOutage = true
 	r.fallback.Reset()
 	for i := range r.steps {
 		st := &r.steps[i]

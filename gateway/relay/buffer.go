@@ -29,7 +29,7 @@ func (r *Relay) Buffers(p *config.Pool) bool {
 	if !isOn || r.Request.Bodiless || r.Request.Upgrade {
 		return false
 	}
-	return p.Protocol == "http1" || !r.Request.IsGRPC()
+	return !r.Request.IsGRPC() || (p.Protocol == "http1" && !r.Bill.CountsMessages())
 }
 
 // Buffer follows Prepare. It reads the rest of the request body, and gives the request a Content-Length in place of chunks and
@@ -85,7 +85,7 @@ func (r *Relay) readRest(disk *spool.Disk) verdict.Verdict {
 		if err != nil && err != io.EOF {
 			return c.Fault(err)
 		}
-		r.Bill.RequestPiece(piece)
+		r.Bill.NoteUpload()
 		if !r.awaitBandwidth(len(piece)) {
 			return verdict.Gone
 		}

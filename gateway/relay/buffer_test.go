@@ -85,6 +85,7 @@ func TestBuffers(t *testing.T) {
 		t.Helper()
 		r := Relay{transfer: transfer{route: &Route{Conf: &config.Route{BufferRequests: own}}}}
 		r.Request, _ = request.Parse(new(request.Rules), new(tls.Conn), "POST / HTTP/1.1\r\nHost: a\r\n"+fields+"\r\n")
+		r.Bill = new(policy.Bill)
 		r.Request.Bodiless = fields == ""
 		r.Request.Upgrade = isUpgrade
 		if got := r.Buffers(&p); got != want {

@@ -12,6 +12,7 @@ import (
 	"weir/internal/net/grpc"
 	"weir/internal/net/grpcstream"
 	"weir/internal/net/http1"
+	"weir/limiter"
 )
 
 // This file ends a gRPC call with the gateway's own status, between two messages of its response.
@@ -92,6 +93,7 @@ func (r *Relay) refuseEndedCall(result pool.Result) pool.Result {
 	v := verdict.Verdict{Reason: verdict.NoEndpoint, Detail: end.message}
 	if end.code == grpc.ResourceExhausted {
 		v.Reason = verdict.Limited
+		v.Retry = limiter.Never // The endpoint has acted on some of its messages.
 	}
 	return pool.Result{Fault: pool.FaultClient, Client: v, Sent: true, UploadEnd: result.UploadEnd}
 }

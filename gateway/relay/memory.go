@@ -168,3 +168,9 @@ func (r *Relay) freeSentBody() {
 		r.OnSent()
 	}
 }
+
+// mayPause reports whether the budget has room for the bytes that HTTP/2 and HTTP/3 accept for a stream that isn't read.
+// With HTTP/1, those wait in the kernel. Any goroutine may call it.
+func (r *Relay) mayPause() bool {
+	return (!r.Client.HTTP2 && !r.conn.HTTP2()) || r.hold(0, budget.Normal)
+}

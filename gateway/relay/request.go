@@ -85,6 +85,7 @@ type transfer struct {
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
 	call     callStream
+	limits   *callLimits // nil unless the messages of a gRPC call count
 
 	file     *spool.File // holds a buffered body that is too long for memory
 	wasPaced bool        // Buffer has waited for the body's bandwidth
@@ -185,7 +186,7 @@ func (r *Relay) Prepare() (v verdict.Verdict) {
 		r.kept, v = r.recoder().ChangeRequest(r.kept, c, r.Request)
 		r.body, r.stored, r.touched = r.kept, !v.Refuses(), true
 		r.Visit.Begun = mono.Now()
-		r.Bill.RequestPiece(nil) // The changed body has no messages, but the client's bytes count.
+		r.Bill.NoteUpload()
 		return v
 	case c.BodyLimit() > 0 && left > c.BodyLimit():
 		err = http1.BodyTooLarge
@@ -206,7 +207,7 @@ func (r *Relay) Prepare() (v verdict.Verdict) {
 		return c.Fault(err)
 	}
 	r.stored = c.Done()
-	r.Bill.RequestPiece(r.body)
+	r.Bill.NoteUpload()
 	return v
 }
 
@@ -334,6 +335,9 @@ var (
 // send sends r.head and as much of the body as is at hand. Unless that is all, an upload must go on, beginning with rest.
 func (r *Relay) send() (rest []byte, all bool, err error) {
 	c, u := r.Client, r.conn
+	if r.Bill.CountsMessages() {
+		return r.sendCounted()
+	}
 	if r.stored || r.touched || r.Upload.Paced() || !u.CanSendNow() || !c.Gather() {
 		body, _ := r.Stored()
 		return r.kept, r.stored, u.Send(&r.head, body, r.FilterTrailers(c.Trailers()), r.stored)
@@ -342,7 +346,7 @@ func (r *Relay) send() (rest []byte, all bool, err error) {
 	// The body is too long to be stored, but it has arrived. That usually saves the goroutine of an upload.
 	body, _ := c.NextHere() // Prepare has checked its length
 	r.touched = true
-	r.Bill.RequestPiece(body)
+	r.Bill.NoteUpload()
 	rest, err = u.SendNow(&r.head, body)
 	if len(rest) == 0 {
 		c.ReleaseBody()
@@ -367,7 +371,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		c.MarkResumable()
 	}
 	rest, whole, err := r.send()
-	isOpenCall := r.isCall && !whole && r.file == nil && c.Left() < 0
+	isOpenCall := r.isCall && !whole && r.file == nil && (c.Left() < 0 || r.limits != nil)
 	switch {
 	case isOpenCall: // The other timeouts begin when the client's stream ends.
 		u.ReadBy(v.OpenCallDue())
@@ -389,6 +393,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		}
 		v.Uploads()
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
+		if r.limits != nil {
+			r.upload.stop = make(chan struct{})
+		}
 		if isOpenCall {
 			c.LimitEachMessage(rest)
 			r.watchUpload()

@@ -94,7 +94,7 @@ func (r *Relay) Deliver() {
 
 	// A body that is in memory already.
 	var whole []byte
-	held := body.Here()
+	held := body.Here() && (r.limits == nil || body.Done()) // A limit may have to hold back some of its messages.
 	if r.coder != nil && r.coder.Whole {
 		whole = r.coder.Plain
 		recode.DropOutdated(&body.Trailers)
@@ -162,6 +162,7 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 		r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, &r.conn.Conn)
 	}
 	r.Client.Begin(&r.head)
+	var heldBack []byte // rest of the last piece, which a limit has not admitted yet
 	for {
 		if r.permit.Lost() != tunnel.NotEnded {
 			r.cut(conn.ErrAborted, false)
@@ -171,7 +172,10 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 			r.sendCallEnd()
 			return
 		}
-		piece, err := body.NextHere()
+		piece, err := heldBack, error(nil)
+		if len(piece) == 0 {
+			piece, err = body.NextHere()
+		}
 		if err == http1.ErrMore && r.maySplice() {
 			if !r.sent(r.Client.Flush()) {
 				return
@@ -220,7 +224,15 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 			r.cut(err, err == errClientLeft)
 			return
 		}
-		if isCall {
+		if r.limits != nil {
+			n, err := r.admitResponse(piece)
+			if err != nil {
+				r.cut(err, true)
+				return
+			}
+			piece, heldBack = piece[:n], piece[n:]
+		}
+		if isCall || r.limits != nil {
 			piece = r.call.take(piece)
 		}
 		r.Visit.CallPiece()
@@ -237,7 +249,8 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 		if r.coder.Encoding() {
 			piece = r.coder.Encode(piece)
 		}
-		if body.Done() && r.head.Length > 0 && !r.coder.Encoding() && !r.Download.Paced() {
+		isLast := body.Done() && len(heldBack) == 0
+		if isLast && r.head.Length > 0 && !r.coder.Encoding() && !r.Download.Paced() {
 			r.sendLast(piece)
 			return
 		}
@@ -488,15 +501,20 @@ func (r *Relay) setReadDeadline(due mono.Time) {
 		}
 	}
 	stream, timeout := &r.route.Conf.Stream, &v.Pool.Conf.Timeout
-	idle := r.idleTimeout()
-	within(*cmp.Or(stream.IdleTimeout, &idle), mono.Now())
+	idle := *cmp.Or(stream.IdleTimeout, new(r.idleTimeout()))
 	within(timeout.Total, v.Begun.Add(r.Download.Waited)) // the shaper's waits are not the endpoint's
+
+	if r.feed == nil && r.conn.Body.Left() < 0 && r.call.watch == nil { // A gRPC stream's watch ends it between two messages.
+		within(stream.MaxLifetime, v.HeadAt)
+	}
+	if r.feed == nil && r.limits != nil {
+		r.limits.idle.start(&r.conn.Conn, idle, due)
+		return
+	}
+	within(idle, mono.Now())
 	if r.feed != nil {
 		r.feed.ReadBy(due)
 	} else {
-		if r.conn.Body.Left() < 0 && r.call.watch == nil { // A gRPC stream's watch ends it between two messages.
-			within(stream.MaxLifetime, v.HeadAt)
-		}
 		r.conn.ReadBy(due)
 	}
 }

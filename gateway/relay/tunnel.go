@@ -5,7 +5,6 @@ import (
 	"cmp"
 
 	"weir/gateway/relay/tunnel"
-	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )
 
@@ -31,12 +30,8 @@ func (r *Relay) tunnel() {
 	if total := v.Pool.Conf.Timeout.Total; total > 0 && (o.Lifetime == 0 || total < o.Lifetime) {
 		o.Lifetime = total
 	}
-	if o.WebSocket && r.Bill.BeginWebSocket() {
-		var billedIn, billedOut int64
-		o.OnMessages = func(in, out int64, now mono.Time) {
-			r.Bill.Messages(in-billedIn, out-billedOut, now)
-			billedIn, billedOut = in, out
-		}
+	if o.WebSocket {
+		o.Limits = r.socketLimits()
 	}
 
 	// A tunnel may live for days, so it lets go of its buffers unless the bill still needs the heads.
@@ -53,10 +48,21 @@ func (r *Relay) tunnel() {
 	}
 	r.Bill.Progress(0, 0)
 	r.Result = r.Tunnels.Run(o)
-	if o.OnMessages != nil {
-		o.OnMessages(r.MessagesIn, r.MessagesOut, mono.Now())
-	}
 	r.Bill.Tunneled(r.BytesIn)
 	r.Bill.Correct(r.BytesOut, true)
 	r.release(false)
+}
+
+// socketLimits returns the limits on a WebSocket's messages, or nil if it has none.
+func (r *Relay) socketLimits() *tunnel.Limits {
+	stream := r.Bill.BeginWebSocket()
+	if stream == nil {
+		return nil
+	}
+	return &tunnel.Limits{
+		In:       &stream.In,
+		Out:      &stream.Out,
+		WasReset: func() bool { return r.Client.WasReset() || r.conn.WasReset() },
+		MayPause: r.mayPause,
+	}
 }

@@ -18,6 +18,7 @@ import (
 // everything. It owns the client's reader and Relay.kept until done is closed.
 type upload struct {
 	done   chan struct{}
+	stop   chan struct{} // closed to end a wait for a limit; nil if there can be none
 	readAt atomic.Int64  // the mono.Time at which the client's last byte was read; 0 before that
 	clock  atomic.Uint32 // which side has set the deadline for reading the response; 0: neither
 
@@ -137,7 +138,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	keeping := limit > 0
 	for piece := first; err == nil; {
 		for len(piece) > 0 && failed == nil {
-			n := r.Upload.Next(len(piece), nil, unwanted)
+			n := r.nextUpload(up, piece, unwanted)
 			if n == 0 {
 				failed = conn.ErrAborted
 				break
@@ -149,9 +150,9 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 			break
 		}
 		piece, err = c.Next()
-		r.Bill.RequestPiece(piece)
+		r.Bill.NoteUpload()
 		keeping = keeping && r.keep(up, piece, limit)
-		if c.Done() {
+		if c.Done() && (r.limits == nil || !r.limits.request.mayWait(piece)) {
 			up.readAt.CompareAndSwap(0, int64(mono.Now()))
 		}
 	}
@@ -170,6 +171,19 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 		r.releaseUpload()
 	}
 	r.startResponseClock(up, to)
+}
+
+// nextUpload waits until the limits and the shaper allow a part of piece, and returns its length. It is 0 if the upload must stop.
+func (r *Relay) nextUpload(up *upload, piece []byte, unwanted func() bool) int {
+	if r.limits == nil {
+		return r.Upload.Next(len(piece), nil, unwanted)
+	}
+	n := r.admitRequest(up, piece)
+	if n > 0 {
+		n = r.Upload.Next(n, nil, unwanted)
+	}
+	r.limits.request.sent += int64(n)
+	return n
 }
 
 // startResponseClock ends an upload. The time for the response runs from now, unless the response has begun already.
@@ -198,6 +212,9 @@ func (r *Relay) stopUpload() verdict.Verdict {
 	}
 	if !up.await(0) {
 		r.Client.AbortRead()
+		if up.stop != nil {
+			close(up.stop)
+		}
 		r.conn.Close() // It only ends a blocked write.
 		<-up.done
 		r.Client.ResumeRead()

@@ -109,6 +109,14 @@ func printRefusals(cmd *cobra.Command, list *api.Refusals, hasKey bool) error {
 	return nil
 }
 
+// refusalMarks follow the mode of a row whose reason is not the usual one.
+var refusalMarks = map[string]string{
+	"bad_request":       " (400)",
+	"store_unavailable": " (Redis down)",
+	"stream_paused":     " (stream paused)",
+	"stream_closed":     " (stream closed)",
+}
+
 func addRefusalRows(w *table, rows []api.Refusal) {
 	w.row("KEY", "POLICY", "FIRST", "LAST", "REFUSED", "MODE", "LIMIT", "SET BY")
 	for _, r := range rows {
@@ -116,7 +124,7 @@ func addRefusalRows(w *table, rows []api.Refusal) {
 		if r.Customer != "" && r.Customer != r.Key {
 			key += " (" + r.Customer + ")"
 		}
-		mode := r.Mode + map[string]string{"bad_request": " (400)", "store_unavailable": " (Redis down)"}[r.Reason]
+		mode := r.Mode + refusalMarks[r.Reason]
 		source := cmp.Or(map[string]string{"customer": "custom limit", "adaptive": "adaptive cut"}[r.Source], r.Source)
 		w.row(oneLine(key), r.Policy, localMinute(r.First), localMinute(r.Last), strconv.FormatUint(r.Count, 10), mode, refusalLimit(&r), source)
 	}

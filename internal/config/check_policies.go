@@ -215,7 +215,7 @@ func (b *policySet) checkAlgorithm(i int) {
 			b.fault(i, "timezone", "the Local time zone can differ between machines: use a name such as Europe/Berlin")
 		}
 	}
-	if p.Action != "queue" && p.MaxWait > 0 {
+	if p.MaxWait > 0 && !b.waits(p) {
 		b.fault(i, "max_wait", "requests are not queued when `action` is %s; remove max_wait, or set `action: queue`", p.Action)
 	} else if p.Action == "queue" && p.MaxWait == 0 {
 		b.fault(i, "max_wait", "is missing; the `queue` action requires a maximum wait, for example `max_wait: 500ms`")

@@ -197,7 +197,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Algorithm != "concurrency", "charge_retries", func() { p.ChargeRetries = false })
 	unless(p.Algorithm == "quota", "prepaid", func() { p.Prepaid = false })
-	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
+	unless(b.waits(p) && !b.leavesQueue(p), "max_wait", func() { p.MaxWait = usual.MaxWait })
 	unless(p.Action == "queue", "order", func() { p.Order = usual.Order })
 	unless(p.Counts(), "on_lost_gateway", func() { p.OnLostGateway = usual.OnLostGateway })
 	unless(!p.Counts(), "sharing", func() { p.Sharing = usual.Sharing })
@@ -252,4 +252,14 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 		t.broken = true
 		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, MaxDepth)
 	}
+}
+
+// waits reports whether max_wait applies to p: its requests queue, or it pauses the messages of streams.
+func (b *policySet) waits(p *Policy) bool {
+	return p.Action == "queue" || (p.Action == "reject" && b.known.exprs.countsMessages(p.Settle))
+}
+
+// leavesQueue reports whether p's parent queues requests, and p doesn't.
+func (b *policySet) leavesQueue(p *Policy) bool {
+	return p.Action != "queue" && p.Parent != "" && b.policies[b.index[p.Parent]].Action == "queue"
 }

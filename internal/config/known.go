@@ -172,6 +172,15 @@ func (e *expressions) readsPrice(src string) bool {
 	return s.ReadsPrice()
 }
 
+// countsMessages reports whether a valid settle expression uses the messages of a stream.
+func (e *expressions) countsMessages(src string) bool {
+	if e.env == nil || !strings.Contains(src, "messages") {
+		return false
+	}
+	s, err := e.env.CompileSettle(src) // Its faults are reported elsewhere.
+	return err == nil && s.Needs().Messages
+}
+
 // chargesMoney reports whether a policy's units come from prices.
 func (e *expressions) chargesMoney(p *Policy) bool {
 	return e.readsPrice(p.Cost) || e.readsPrice(p.Settle)

@@ -32,7 +32,7 @@ type Policy struct {
 	Cost        string     `yaml:"cost" default:"1" doc:"CEL expression for a request's cost in units; must return a non-negative integer"`
 	Settle      string     `yaml:"settle" doc:"CEL expression that computes the actual cost from the request and response; the difference from the initial cost is charged or refunded"`
 	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"what to do with requests over the limit. 'reject' returns 429; 'queue' waits up to max_wait before returning 429; 'tag' forwards the request with a Weir-Limited header"`
-	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"how long a request can wait, which is required if 'action' is 'queue'; a longer wait rejects fewer requests but keeps more in the queue"`
+	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"how long a request can wait, which is required if 'action' is 'queue'; a longer wait rejects fewer requests but keeps more in the queue. If 'settle' counts messages, it is also how long a stream can pause before it is closed; without it, that is one minute"`
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 

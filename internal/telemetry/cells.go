@@ -162,7 +162,9 @@ func (e *Endpoint) Observe(status int, d time.Duration) {
 type PolicyCell struct {
 	allowed, refused   Counter
 	settled, estimated Counter
+	paused, closed     Counter // streams
 	wait               histogram
+	limitsMessages     atomic.Bool
 }
 
 // Allowed counts a request that the policy let pass.
@@ -179,6 +181,15 @@ func (p *PolicyCell) Settles() uint64 { return p.settled.Value() }
 
 // Estimated counts a request that paid the estimate, because the settle expression failed.
 func (p *PolicyCell) Estimated() { p.estimated.Inc() }
+
+// LimitsMessages gives an enforced policy the series of PausedStream and ClosedStream.
+func (p *PolicyCell) LimitsMessages() { p.limitsMessages.Store(true) }
+
+// PausedStream counts a wait of a stream's messages for the policy.
+func (p *PolicyCell) PausedStream() { p.paused.Inc() }
+
+// ClosedStream counts a stream that the policy has ended.
+func (p *PolicyCell) ClosedStream() { p.closed.Inc() }
 
 // Waited counts how long a request waited for the policy.
 func (p *PolicyCell) Waited(d time.Duration) { p.wait.observe(d) }

@@ -186,6 +186,10 @@ func (s sink) cells(h *Hub) {
 			s.counter(limiterSettles, settled, k.name, "settled", k.mode)
 			s.counter(limiterSettles, estimated, k.name, "estimated", k.mode)
 		}
+		if p.limitsMessages.Load() {
+			s.counter(limiterStreams, p.paused.Value(), k.name, "paused")
+			s.counter(limiterStreams, p.closed.Value(), k.name, "closed")
+		}
 	}
 	for member, n := range h.serviceCalls.entries() {
 		s.counter(serviceCalls, n.Value(), member)

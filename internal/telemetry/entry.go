@@ -37,6 +37,7 @@ type Entry struct {
 	Client                    netip.Addr // after the rules for trusted proxies
 	BytesIn, BytesOut         int64      // always; of the bodies
 	MessagesIn, MessagesOut   int64      // WebSocket messages, or events
+	MessagePauses             int64      // number of times that a limit held messages back
 	CloseCode                 int        // WebSocket close code (RFC 6455, section 7.4.1)
 	Ended                     string     // why the gateway ended a tunnel or event stream
 	IgnoredUpgrade            string     // protocol of an upgrade that was forwarded as an ordinary request
@@ -115,6 +116,9 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	if e.MessagesIn != 0 || e.MessagesOut != 0 {
 		dst = appendInt(dst, `,"messages_in":`, e.MessagesIn)
 		dst = appendInt(dst, `,"messages_out":`, e.MessagesOut)
+	}
+	if e.MessagePauses != 0 {
+		dst = appendInt(dst, `,"message_pauses":`, e.MessagePauses)
 	}
 	if e.CloseCode != 0 {
 		dst = appendInt(dst, `,"close_code":`, int64(e.CloseCode))

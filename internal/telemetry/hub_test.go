@@ -43,6 +43,7 @@ func observed() *Hub {
 	h.Policy("tenant", "shadow").Refused()
 	h.Policy("tenant", "enforce").Waited(3 * time.Millisecond)
 	h.Policy("tenant", "enforce").Settled()
+	h.Policy("tenant", "enforce").LimitsMessages()
 	for _, status := range []int{0, 14, 14, 17, -1} {
 		h.Route("v1").ObserveGRPC(status)
 	}

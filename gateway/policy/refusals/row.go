@@ -27,6 +27,8 @@ const (
 	OverLimit        = "limited"
 	BadRequest       = "bad_request"
 	StoreUnavailable = "store_unavailable"
+	StreamPaused     = "stream_paused"
+	StreamClosed     = "stream_closed"
 )
 
 // Cause is a policy with the limit that it had for a key.

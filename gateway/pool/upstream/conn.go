@@ -275,6 +275,9 @@ func (c *Conn) SkipBody() {
 // Stale reports, after a failure, whether c was reused and failed before any response. It was then probably closed while idle.
 func (c *Conn) Stale() bool { return c.since != 0 && c.Reads <= 1 }
 
+// WasReset reports whether the endpoint has aborted an HTTP/1 connection. Any goroutine may call it before Release.
+func (c *Conn) WasReset() bool { return c.peeker != nil && c.peeker.WasReset() }
+
 // Buffered returns the bytes that arrived after a 101. They are valid until Shrink.
 func (c *Conn) Buffered() []byte { return c.rd.Bytes() }
 

@@ -25,22 +25,26 @@ const (
 	Lifetime
 	Shutdown
 	Reload
-	Removed // a reload has removed its server
-	Drained // the operator has closed its server's streams
-	Revoked // see Permit
-	Blocked // likewise
+	Removed   // a reload has removed its server
+	Drained   // the operator has closed its server's streams
+	Revoked   // see Permit
+	Blocked   // likewise
+	Limited   // see Limits
+	Malformed // likewise
 )
 
 // endings holds the word for the access log, and the reason in a Close frame.
 var endings = [...]struct{ word, reason string }{
-	Idle:     {"idle", "idle for too long"},
-	Lifetime: {"lifetime", "maximum lifetime reached"},
-	Shutdown: {"shutdown", "going away"},
-	Reload:   {"reload", "configuration changed"},
-	Removed:  {"removed", "configuration changed"},
-	Drained:  {"drained", "the server is being drained"},
-	Revoked:  {"revoked", "the caller no longer has access to this route"},
-	Blocked:  {"blocked", "blocked by the operator"},
+	Idle:      {"idle", "idle for too long"},
+	Lifetime:  {"lifetime", "maximum lifetime reached"},
+	Shutdown:  {"shutdown", "going away"},
+	Reload:    {"reload", "configuration changed"},
+	Removed:   {"removed", "configuration changed"},
+	Drained:   {"drained", "the server is being drained"},
+	Revoked:   {"revoked", "the caller no longer has access to this route"},
+	Blocked:   {"blocked", "blocked by the operator"},
+	Limited:   {"limited", "message limit exceeded"},
+	Malformed: {"malformed", "invalid WebSocket frame"},
 }
 
 // String returns the word for the access log. It is empty for NotEnded.

@@ -29,13 +29,11 @@ type Options struct {
 	Began                    mono.Time
 	Idle, Lifetime           time.Duration // 0 is unlimited
 	Permit                   *Permit       // may be nil
+	Limits                   *Limits       // nil unless a WebSocket's messages count
 
 	// KillClient ends a blocked write to the client, which Close alone does not on TLS or HTTP/2.
 	KillClient func()
-	// OnMessages, if set, gets a WebSocket's message totals as bytes pass. Calls never overlap.
-	// Result has the final totals.
-	OnMessages func(in, out int64, now mono.Time)
-	// OnBytes, if set, gets the byte totals of any tunnel in the same way, after OnMessages.
+	// OnBytes, if set, gets the byte totals as bytes pass. Calls never overlap.
 	OnBytes func(in, out int64)
 }
 
@@ -59,7 +57,7 @@ type tunnel struct {
 	Options
 	registry  *Registry
 	in, out   direction
-	reporting sync.Mutex  // held during OnMessages and OnBytes
+	reporting sync.Mutex  // held during OnBytes
 	cut       atomic.Bool // both connections are closed, or about to be
 
 	mu      sync.Mutex
@@ -69,6 +67,10 @@ type tunnel struct {
 	ended   Ending
 	cutAt   mono.Time // the deadline of the closing handshake; 0 until that starts
 	over    bool
+
+	refusal    string        // reason in the Close frame, if a limit ends the tunnel
+	stop       chan struct{} // closed when the tunnel begins to end; nil without Limits
+	hasStopped bool
 }
 
 // Run relays bytes until both sides are done, one fails, or the gateway ends the tunnel. The caller must still close both connections.
@@ -78,6 +80,11 @@ func (r *Registry) Run(o Options) Result {
 	t.in.init(t, o.Client, o.Endpoint, o.Upload, &o.Stats.In, o.FromClient)
 	t.out.init(t, o.Endpoint, o.Client, o.Download, &o.Stats.Out, o.FromEndpoint)
 	t.in.frames.Masked = true
+	if o.Limits != nil {
+		t.stop = make(chan struct{})
+		t.in.limited = limited{limit: o.Limits.In, ahead: t.in.frames}
+		t.out.limited = limited{limit: o.Limits.Out}
+	}
 	if t.Lifetime > 0 {
 		t.leaveAt, t.because = t.Began.Add(t.Lifetime), Lifetime
 	}
@@ -109,9 +116,6 @@ func (r *Registry) Run(o Options) Result {
 func (t *tunnel) report() {
 	t.reporting.Lock()
 	defer t.reporting.Unlock()
-	if t.WebSocket && t.OnMessages != nil {
-		t.OnMessages(t.in.messages.Load(), t.out.messages.Load(), mono.Now())
-	}
 	if t.OnBytes != nil {
 		t.OnBytes(t.in.bytes.Load(), t.out.bytes.Load())
 	}
@@ -122,7 +126,8 @@ func (t *tunnel) closeCode() int {
 		return 0
 	}
 	if t.out.sentClose {
-		return websocket.GoingAway
+		code, _ := t.closeStatus()
+		return code
 	}
 	for _, d := range [...]*direction{&t.in, &t.out} {
 		if code, closed := d.frames.Closed(); closed {
@@ -130,6 +135,17 @@ func (t *tunnel) closeCode() int {
 		}
 	}
 	return websocket.Abnormal
+}
+
+// closeStatus returns the content of the gateway's Close frames.
+func (t *tunnel) closeStatus() (code int, reason string) {
+	switch t.ended {
+	case Limited:
+		return websocket.PolicyViolation, t.refusal
+	case Malformed:
+		return websocket.ProtocolError, endings[t.ended].reason
+	}
+	return websocket.GoingAway, endings[t.ended].reason
 }
 
 func (t *tunnel) leaveBy(at mono.Time, why Ending) {
@@ -180,6 +196,7 @@ func (t *tunnel) tick() {
 	default:
 		t.ended, t.cutAt = why, now.Add(closeWait)
 		t.out.sendClose()
+		t.endPausesLocked()
 	}
 	t.armLocked()
 }
@@ -203,6 +220,7 @@ func (t *tunnel) cutLocked() {
 	if t.cut.Swap(true) {
 		return
 	}
+	t.endPausesLocked()
 	if t.WebSocket && t.ended != NotEnded {
 		t.in.sendClose()
 	}
@@ -238,6 +256,8 @@ type direction struct {
 	wait  []byte // to wait in, if there is no idler
 	full  bool   // the last read filled its buffer, so the next gets a large one
 
+	limited // see limit.go
+
 	mu        sync.Mutex // held while writing to dst
 	frames    websocket.Frames
 	sentClose bool
@@ -254,17 +274,21 @@ func (d *direction) init(t *tunnel, src, dst *conn.Conn, by *pace.Body, stats *t
 func (d *direction) run() {
 	t := d.t
 	defer t.registry.shield(t.cutNow)
-	err := d.write(d.early)
+	err := d.forward(d.early)
 	for d.early = nil; err == nil; {
 		var p []byte
 		if p, err = d.read(); len(p) > 0 {
 			d.last.Store(int64(mono.Now()))
-			err = d.write(p)
+			err = d.forward(p)
 			t.report()
 		}
 		d.free()
 		if _, closed := d.frames.Closed(); closed && err == nil && d == &t.in && t.out.closing.Load() {
 			t.hurry() // the client has replied to our Close frame, and the endpoint has that reply
+			err = io.EOF
+		}
+		if err == nil && d == &t.in && d.hasDroppedClose() {
+			t.closeInstead()
 			err = io.EOF
 		}
 	}
@@ -392,5 +416,6 @@ func (d *direction) sendCloseLocked() {
 		mask = &[4]byte{byte(r), byte(r >> 8), byte(r >> 16), byte(r >> 24)}
 	}
 	d.dst.WriteBy(mono.Now().Add(closeStall))
-	d.dst.Write(websocket.AppendClose(nil, websocket.GoingAway, endings[d.t.ended].reason, mask)) //nolint:errcheck // nothing to do about it
+	code, reason := d.t.closeStatus()
+	d.dst.Write(websocket.AppendClose(nil, code, reason, mask)) //nolint:errcheck // nothing to do about it
 }

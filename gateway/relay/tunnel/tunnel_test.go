@@ -34,7 +34,7 @@ func TestCloseWaitsForTheFrame(t *testing.T) {
 		var r Registry
 		var reported int64
 		client, endpoint, result := open(&r, Options{WebSocket: true, FromEndpoint: []byte("\x81\x04ab"),
-			OnMessages: func(_, out int64, _ mono.Time) { reported = out }})
+			OnBytes: func(_, out int64) { reported = out }})
 		synctest.Wait()
 		r.Drain(0)
 		go io.Copy(io.Discard, endpoint)
@@ -42,7 +42,7 @@ func TestCloseWaitsForTheFrame(t *testing.T) {
 		if got, _ := io.ReadAll(client); string(got) != "\x81\x04abcd\x88\x0c\x03\xe9going away" {
 			t.Errorf("%q", got)
 		}
-		if got := <-result; got != (Result{BytesOut: 6, MessagesOut: 1, CloseCode: 1001, Ended: Shutdown}) || reported != 1 {
+		if got := <-result; got != (Result{BytesOut: 6, MessagesOut: 1, CloseCode: 1001, Ended: Shutdown}) || reported != 6 {
 			t.Errorf("%+v, %d reported", got, reported)
 		}
 		if n, _ := r.Counts(); n != 0 {

@@ -7,7 +7,6 @@ package cost
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"strings"
 	"sync/atomic"
@@ -283,25 +282,10 @@ func (r *Response) JSON() (any, error) {
 }
 
 // MessageCounter counts the messages of one direction. A message counts as soon as it begins, so cutting it off saves nothing.
-type MessageCounter struct {
-	n      atomic.Int64
-	prefix [5]byte // of a gRPC message: a compression flag and the length
-	have   uint8   // bytes of prefix
-	left   uint32  // bytes of the current message
-}
+type MessageCounter struct{ n atomic.Int64 }
 
 // Add counts n messages.
 func (m *MessageCounter) Add(n int64) { m.n.Add(n) }
 
-// Scan takes the next piece of a gRPC body.
-func (m *MessageCounter) Scan(p []byte) {
-	for uint64(len(p)) > uint64(m.left) {
-		n := copy(m.prefix[m.have:], p[m.left:])
-		p, m.left = p[int(m.left)+n:], 0
-		if m.have += uint8(n); int(m.have) == len(m.prefix) {
-			m.have, m.left = 0, binary.BigEndian.Uint32(m.prefix[1:])
-			m.n.Add(1)
-		}
-	}
-	m.left -= uint32(len(p))
-}
+// Count returns the messages so far.
+func (m *MessageCounter) Count() int64 { return m.n.Load() }

@@ -1,12 +1,9 @@
 package cost
 
 import (
-	"encoding/binary"
 	"errors"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"weir/gateway/request/modelapi"
 	"weir/internal/match/expr"
@@ -112,41 +109,6 @@ func TestMemory(t *testing.T) {
 	f(0, large, 2, nil)
 	f(MaxKept, large, 0, errNoMemory)
 	f(MaxKept, `{"n": [1]}`, 1, nil)
-}
-
-// TestMessages: however a body is cut into pieces, each of its messages counts once, when it has begun.
-func TestMessages(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var b []byte
-		var starts []int // ends of prefixes
-		for _, n := range rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 3), rapid.IntRange(0, 3000)), 0, 20).Draw(t, "sizes") {
-			b = append(b, byte(n&1))
-			b = binary.BigEndian.AppendUint32(b, uint32(n))
-			starts = append(starts, len(b))
-			b = append(b, make([]byte, n)...)
-		}
-		b = b[:rapid.IntRange(0, len(b)).Draw(t, "cut")]
-		want := int64(0)
-		for _, s := range starts {
-			if s <= len(b) {
-				want++
-			}
-		}
-		var m MessageCounter
-		for len(b) > 0 {
-			n := rapid.IntRange(1, min(len(b), 700)).Draw(t, "piece")
-			m.Scan(b[:n])
-			b = b[n:]
-		}
-		if got := m.n.Load(); got != want {
-			t.Fatalf("%d messages, want %d", got, want)
-		}
-	})
-	var m MessageCounter
-	m.Scan([]byte{0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
-	if m.n.Load() != 1 || m.left != 1<<32-11 {
-		t.Errorf("the longest message: %d, %d left", m.n.Load(), m.left)
-	}
 }
 
 func TestIncompleteResponses(t *testing.T) {

@@ -36,7 +36,7 @@ type Refusal struct {
 	Last            time.Time `json:"last" doc:"The minute of the last refusal."`
 	Count           uint64    `json:"count" doc:"The number of refusals."`
 	Mode            string    `json:"mode" doc:"enforce if the requests were refused, or shadow if they would have been."`
-	Reason          string    `json:"reason" doc:"limited; store_unavailable if Redis was down; or bad_request if the policy could not read the request in shadow mode."`
+	Reason          string    `json:"reason" doc:"limited; stream_paused or stream_closed for a limit on messages; store_unavailable if Redis was down; or bad_request if the policy could not read the request in shadow mode."`
 	Limit           int64     `json:"limit" doc:"The limit that applied, in units. For an adaptive policy, it is the lowest one that applied."`
 	ConfiguredLimit int64     `json:"configured_limit,omitempty" doc:"The configured limit, if an adaptive policy had changed it."`
 	Burst           int64     `json:"burst" doc:"The configured burst size, in units."`

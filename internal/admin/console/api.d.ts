@@ -88,7 +88,7 @@ interface Refusal {
   last: string;
   count: number;
   mode: 'enforce' | 'shadow';
-  reason: 'limited' | 'bad_request' | 'store_unavailable';
+  reason: 'limited' | 'bad_request' | 'store_unavailable' | 'stream_paused' | 'stream_closed';
   limit: number;
   window?: string;
   currency?: string;

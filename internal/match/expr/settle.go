@@ -72,6 +72,8 @@ type Settle struct {
 	tokens    bool // it reads request.tokens or request.price
 	price     bool // it reads request.price or response.price
 	bodyPaths [][]jsondoc.Step
+
+	messagesIn, messagesOut bool // whether it reads request.messages, and response.messages
 }
 
 // CompileSettle compiles a settle expression. It checks like Compile, except that it makes no worst-case estimate. It also rejects
@@ -111,8 +113,12 @@ func (e *Env) compileOnResponse(src string, kind Kind) (s *Settle, err error) {
 			s.needs.RequestBytes = true
 		case varJSON:
 			s.needs.JSON = true
-		case varMessagesIn, varMessagesOut:
+		case varMessagesIn:
 			s.needs.Messages = true
+			s.messagesIn = true
+		case varMessagesOut:
+			s.needs.Messages = true
+			s.messagesOut = true
 		case varTrailers:
 			s.needs.Trailers = true
 		case varServerMS:
@@ -178,6 +184,9 @@ func holdsWhole(t *types.Type) bool {
 
 // Needs returns what the expression reads of a response.
 func (s *Settle) Needs() Needs { return s.needs }
+
+// CountsMessages reports whether the expression reads the number of messages from the client, and to it.
+func (s *Settle) CountsMessages() (in, out bool) { return s.messagesIn, s.messagesOut }
 
 // MeasuresWhole reports whether the expression measures a whole exchange by its size or time, and reads nothing of its content.
 func (s *Settle) MeasuresWhole() bool {

@@ -24,6 +24,9 @@ func NewPeeker(raw syscall.RawConn) *Peeker {
 // Gone reports whether the peer has closed its side with nothing left to read.
 func (p *Peeker) Gone() bool { return p.raw.Control(p.look) != nil || p.state == socket.Ended }
 
+// WasReset reports whether the peer has aborted the connection. Any goroutine may call it.
+func (p *Peeker) WasReset() bool { return socket.WasReset(p.raw) }
+
 // Stale reports whether an idle connection is unusable: closed, broken, or holding unsolicited bytes.
 func (p *Peeker) Stale() bool { return p.raw.Control(p.look) != nil || p.state != socket.Empty }
 

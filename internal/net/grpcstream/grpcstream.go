@@ -1,7 +1,10 @@
 // Package grpcstream finds the boundaries of the messages in a gRPC stream, and bounds the pauses between them. It does no I/O.
 package grpcstream
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // MaxWait is the longest that the gateway waits for either side of a gRPC call, where the file sets no timeout.
 const MaxWait = time.Hour
@@ -17,11 +20,25 @@ type Scanner struct {
 }
 
 // Scan takes the next piece of the stream.
-func (s *Scanner) Scan(p []byte) {
+func (s *Scanner) Scan(p []byte) { s.ScanMessages(p, math.MaxInt64) }
+
+// CountMessages returns how many messages begin in p, up to most. It consumes nothing.
+func (s Scanner) CountMessages(p []byte, most int64) int64 {
+	_, begun := s.ScanMessages(p, most)
+	return begun
+}
+
+// ScanMessages is Scan, but stops before the message that follows the first most. It returns the bytes consumed, and the messages
+// that begin in them.
+func (s *Scanner) ScanMessages(p []byte, most int64) (consumed int, begun int64) {
 	for len(p) > 0 {
 		n := 1
 		switch s.prefix {
 		case 0:
+			if begun == most {
+				return consumed, begun
+			}
+			begun++
 			s.prefix++
 		case prefixLen:
 			n = int(min(int64(len(p)), int64(s.left)))
@@ -32,10 +49,12 @@ func (s *Scanner) Scan(p []byte) {
 			s.prefix++
 		}
 		p = p[n:]
+		consumed += n
 		if s.prefix == prefixLen && s.left == 0 {
 			s.prefix = 0
 		}
 	}
+	return consumed, begun
 }
 
 // FinishMessage is Scan, but stops at the end of the current message. It returns how many bytes it took: 0 between two messages.

@@ -39,3 +39,6 @@ func Peek(fd uintptr) State {
 
 // HungUpFD is HungUp for a descriptor.
 func HungUpFD(fd uintptr) bool { return Peek(fd) == Ended }
+
+// wasResetFD is WasReset for a descriptor.
+func wasResetFD(fd uintptr) bool { return poll(fd)&(pollError|pollInvalid) != 0 }

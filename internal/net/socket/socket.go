@@ -59,6 +59,13 @@ func HungUp(c syscall.Conn) bool {
 	return ended || err != nil
 }
 
+// WasReset reports whether a connection is broken or closed. Unlike HungUp, it is false if the peer has only finished sending.
+func WasReset(raw syscall.RawConn) bool {
+	wasReset := false
+	err := raw.Control(func(fd uintptr) { wasReset = wasResetFD(fd) })
+	return wasReset || err != nil
+}
+
 // Set waits for many sockets with one goroutine.
 type Set interface {
 	// Add has Wait report a socket once, as soon as it is readable or has ended.

@@ -17,9 +17,11 @@ const (
 
 // Close status codes (RFC 6455, section 7.4.1). The last two are only reported, never sent.
 const (
-	GoingAway = 1001
-	NoStatus  = 1005 // a Close without one
-	Abnormal  = 1006 // no Close
+	GoingAway       = 1001
+	ProtocolError   = 1002
+	PolicyViolation = 1008
+	NoStatus        = 1005 // a Close without one
+	Abnormal        = 1006 // no Close
 )
 
 // Frames tracks one direction. The zero value expects the start of a server's frames. Not safe for concurrent use.
@@ -64,6 +66,31 @@ func (f *Frames) Feed(p []byte) {
 	for len(p) > 0 {
 		p = p[f.FeedFrame(p):]
 	}
+}
+
+// CountMessages returns how many messages begin in p, up to most. It consumes nothing.
+func (f Frames) CountMessages(p []byte, most int64) int64 {
+	_, begun := f.ScanMessages(p, most)
+	return begun
+}
+
+// ScanMessages is Feed, but stops before the message that follows the first most. It also stops after a Close frame. It returns
+// the bytes consumed, and the messages that begin in them.
+func (f *Frames) ScanMessages(p []byte, most int64) (consumed int, begun int64) {
+	for consumed < len(p) {
+		if op := p[consumed] & 0x0f; f.Between() && (op == opText || op == opBinary) {
+			if begun == most {
+				break
+			}
+			begun++
+		}
+		wasClosed := f.closed
+		consumed += f.FeedFrame(p[consumed:])
+		if f.closed != wasClosed {
+			break
+		}
+	}
+	return consumed, begun
 }
 
 // FeedFrame consumes p up to the next frame end and returns the byte count. It consumes all of p if no frame ends in it, or if the
@@ -163,7 +190,10 @@ func (f *Frames) end() {
 	}
 }
 
-// AppendClose appends a Close frame with a reason of at most 123 bytes. mask is nil for a server's frame.
+// MaxReason is the most bytes of a Close frame's reason.
+const MaxReason = 123
+
+// AppendClose appends a Close frame with a reason of at most MaxReason bytes. mask is nil for a server's frame.
 func AppendClose(b []byte, code int, reason string, mask *[4]byte) []byte {
 	b = append(b, 0x80|opClose, byte(2+len(reason)))
 	if mask == nil {

@@ -52,10 +52,19 @@ const row = r =>
     t(
       'p.why',
       t('a', { href: href('limits', r.policy) }, name(r.policy)),
-      ` ${r.mode === 'shadow' ? 'would have refused' : 'refused'} ${num(r.count)} ${r.count === 1 ? 'request' : 'requests'} `,
+      ` ${effect(r)} `,
       cause(r),
     ),
   );
+
+/** @param {Refusal} r */
+function effect(r) {
+  const counted = (/** @type {string} */ noun) => `${num(r.count)} ${noun}${r.count === 1 ? '' : 's'}`;
+  const isShadow = r.mode === 'shadow';
+  if (r.reason === 'stream_closed') return `closed ${counted('stream')}`;
+  if (r.reason === 'stream_paused') return `${isShadow ? 'would have paused' : 'paused'} streams ${counted('time')}`;
+  return `${isShadow ? 'would have refused' : 'refused'} ${counted('request')}`;
+}
 
 /** @param {Refusal} r */
 function cause(r) {

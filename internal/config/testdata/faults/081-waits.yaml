@@ -9,3 +9,5 @@ policies:
   - {name: queues, limit: 1, action: queue, max_wait: 1s}
   - {name: inherited, parent: queues, action: reject}
   - {name: g, parent: inherited, action: queue}
+  - {name: pauses, limit: 1, settle: request.messages, max_wait: 1s}
+  - {name: tags, limit: 1, settle: request.messages, action: tag, max_wait: 1s}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 const fiveMessages = `policies: [{name: five, algorithm: quota, limit: 5, window: never, cost: 0, settle: "request.messages"}]
@@ -95,4 +96,39 @@ func TestQuotaEndsACall(t *testing.T) {
 	f("streamed request", "request.messages", struct{ io.Reader }{strings.NewReader(fifty)}, 5, 0)
 	f("response", "response.messages", strings.NewReader(fifty), 50, 5)
 	f("both", "request.messages + response.messages", strings.NewReader(strings.Repeat(message(3), 5)), 5, 1)
+}
+
+func TestRetryPaysForItsMessagesOnce(t *testing.T) {
+	t.Parallel()
+	p, cost, _ := counting(t)
+	p.call(t, "/failing", strings.NewReader(strings.Repeat(message(10), 7)))
+	cost("seven messages, tried twice", 7)
+}
+
+func TestCancelEndsAPausedCall(t *testing.T) {
+	t.Parallel()
+	for _, settle := range []string{"request.messages", "response.messages"} {
+		ended := make(chan struct{})
+		g, p := calls(t, "", "policies: [{name: slow, limit: 1, window: 1m, cost: 0, settle: "+settle+"}]\n", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/grpc")
+			io.WriteString(w, message(1)+message(1))
+			http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+			close(ended)
+		})
+		req := must(http.NewRequest(http.MethodPost, p.url+"/", strings.NewReader(message(1)+message(1))))
+		req.Header.Set("Content-Type", "application/grpc")
+		resp, err := p.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		must(io.ReadFull(resp.Body, make([]byte, len(message(1)))))
+		resp.Body.Close()
+		select {
+		case <-ended:
+		case <-time.After(30 * time.Second):
+			t.Fatalf("with %s, the endpoint's stream outlives the client's", settle)
+		}
+		settled(t, g)
+	}
 }

@@ -206,7 +206,7 @@ func (b *Bill) payerKey() limiter.Key {
 // Calls must not overlap.
 func (b *Bill) Progress(bytesIn, bytesOut int64) {
 	if b.stream != nil && b.WantsResponse() {
-		b.stream.report(b.uses)
+		b.stream.report(b.uses, bytesIn, bytesOut)
 	}
 	used := usage.Counts{Requests: 1, BytesIn: bytesIn, BytesOut: bytesOut}
 	if b.calls == nil {

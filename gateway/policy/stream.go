@@ -108,16 +108,22 @@ func (s *Stream) noteSent(bytes int64) {
 	s.progress.Sent = bytes
 }
 
-// report raises the costs of the bill's uses to those of the messages so far.
-func (s *Stream) report(uses []use) {
+// report takes the bytes so far, and raises the costs of the bill's uses to what the messages are sure to cost.
+func (s *Stream) report(uses []use, tunneledIn, bytesOut int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.progress.Tunneled = tunneledIn
+	s.progress.Sent = bytesOut
 	for i := range s.limits {
 		l := &s.limits[i]
-		if u := &uses[l.at]; l.cost > u.n {
-			u.n = l.cost
-			u.repriced = true
-		}
+		uses[l.at].raiseCost(l.certainCost)
+	}
+}
+
+func (u *use) raiseCost(n int64) {
+	if n > u.n {
+		u.n = n
+		u.repriced = true
 	}
 }
 
@@ -135,9 +141,12 @@ func (b *Bill) endStream() {
 		return
 	}
 	s.setOver(true)
-	s.report(b.uses)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i := range s.limits {
-		if l := &s.limits[i]; l.wouldHaveRefused {
+		l := &s.limits[i]
+		b.uses[l.at].raiseCost(l.cost) // This is the cost if settle fails.
+		if l.wouldHaveRefused {
 			b.req.NoteShadowRefusal(l.p.nameAsList)
 		}
 	}
@@ -154,7 +163,8 @@ func (s *Stream) unpaid(at int, final int64, now mono.Time) int64 {
 	}
 	l := &s.limits[i]
 	if l.spent > final {
-		l.credit(s.set, l.spent-final, now)
+		l.expire(now)
+		l.credit(s.set, max(0, l.spent-max(final, l.expired)), now)
 		l.spent = final
 	}
 	return final - l.spent
@@ -173,7 +183,7 @@ func (b *Bill) refundStream(now mono.Time) {
 func (s *Stream) catchUpLocked(withSoft bool, now mono.Time) {
 	for i := range s.limits {
 		l := &s.limits[i]
-		l.cost = max(l.cost, l.costWith(&s.progress, cost.FromClient, 0))
+		l.updateCost(&s.progress)
 		if owed := l.cost - l.paid(); owed > 0 && (withSoft || l.isEnforced()) {
 			l.debit(s.set, owed, now)
 			l.spent += owed

@@ -91,7 +91,8 @@ func (a *admission) planUsesLocked(withShadow bool, now mono.Time) bool {
 		case l.v.soft:
 			u.probes = withShadow && l.inShadow() && !l.v.exempt && l.p.Action != "tag"
 		default:
-			u.n = l.costWith(&s.progress, a.direction, a.messages) - l.paid() - a.bookedAt(i)
+			total, _ := l.costWith(&s.progress, a.direction, a.messages)
+			u.n = total - l.paid() - a.bookedAt(i)
 			if a.shrink(u.n, a.unitsAtOnce(l, now)) {
 				return false
 			}
@@ -156,7 +157,7 @@ func (a *admission) take() (refused int) {
 	for at, d := range b.decisions() {
 		l := &s.limits[a.steps[at]]
 		if d.Left != notAsked {
-			l.left = d.Left
+			l.noteDecision(d, b.decided)
 		}
 		if l.inShadow() && !d.OK {
 			l.wouldHaveRefused = true
@@ -182,7 +183,7 @@ func (a *admission) noteStoreLocked(r *remote) {
 
 // pass follows a take that no limit has refused. It waits for the turn that a queueing bucket has given, and counts the messages.
 func (a *admission) pass() verdict.Verdict {
-	b, s := a.bill, a.stream
+	b := a.bill
 	a.passLine()
 	if len(b.uses) > 0 {
 		a.spacing.note(b.uses)
@@ -191,25 +192,48 @@ func (a *admission) pass() verdict.Verdict {
 	if wait, by := b.longestWait(b.decisions()); wait > 0 {
 		at := slices.IndexFunc(b.uses, func(u use) bool { return u.p == by })
 		if v := a.pause(a.steps[at], wait, nil); v.Refuses() {
+			a.giveBack()
 			return v
 		}
 	}
 
+	if !a.count() {
+		a.giveBack()
+		return verdict.Gone
+	}
+	return verdict.Verdict{}
+}
+
+// count adds the messages, and the units that they have taken, to the stream. It returns false if the stream has ended.
+func (a *admission) count() bool {
+	s := a.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isOver {
-		return verdict.Gone
+		return false
 	}
-	for at := range b.uses {
-		s.limits[a.steps[at]].spent += b.uses[at].n
+	for at, u := range a.bill.uses {
+		s.limits[a.steps[at]].spent += u.n
 	}
 	a.counter.Add(a.messages)
 	for i := range s.limits {
 		l := &s.limits[i]
 		l.spent += a.bookedAt(i)
-		l.cost = max(l.cost, l.costWith(&s.progress, a.direction, 0))
+		l.updateCost(&s.progress)
 	}
-	return verdict.Verdict{}
+	return true
+}
+
+// giveBack undoes the last take, whose messages won't pass. A bucket keeps its units, because later turns follow from them.
+func (a *admission) giveBack() {
+	s := a.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for at, u := range a.bill.uses {
+		if !u.isBucket() {
+			s.limits[a.steps[at]].credit(s.set, u.n, mono.Now())
+		}
+	}
 }
 
 // waitForUnits follows a take that use at has refused. Unless it refuses the stream, the next take may succeed.
@@ -223,9 +247,9 @@ func (a *admission) waitForUnits(at int) verdict.Verdict {
 		left -= min(u.p.MaxWait, d.Reset)
 	}
 	isInTime := retry <= left
-	books := u.isBucket() && !u.p.books && isKnown && isInTime && !isBlocked
+	overdraws := u.isBucket() && !u.p.books && isKnown && isInTime && !isBlocked
 	units := d.Left
-	if books {
+	if overdraws {
 		units = max(units, u.turnUnits())
 	}
 	switch {
@@ -235,7 +259,7 @@ func (a *admission) waitForUnits(at int) verdict.Verdict {
 		return a.refuse(at, retry)
 	case !u.isBucket() && !isBlocked:
 		return a.waitInLine(at, retry)
-	case books:
+	case overdraws:
 		a.book(at, now)
 	}
 	a.leaveLine()
@@ -280,24 +304,14 @@ func (a *admission) book(at int, now mono.Time) {
 
 // refuse ends the stream because of use at, unless a reload or a top-up has just changed that limit.
 func (a *admission) refuse(at int, retry time.Duration) verdict.Verdict {
-	s, limit := a.stream, a.steps[at]
-	s.mu.Lock()
-	s.refreshLocked(mono.Now())
-	l := &s.limits[limit]
-	hasChanged := !l.isEnforced() || l.v.declared != a.bill.uses[at].v.declared
-	s.mu.Unlock()
-	if hasChanged {
-		return verdict.Verdict{}
-	}
-	return a.closeBy(limit, retry)
-}
-
-// closeBy counts that one of the stream's limits ends it, and returns the verdict.
-func (a *admission) closeBy(limit int, retry time.Duration) verdict.Verdict {
 	s, flags := a.stream, a.bill.refusalFlags()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := &s.limits[limit]
+	s.refreshLocked(mono.Now())
+	l := &s.limits[a.steps[at]]
+	if !l.isEnforced() || l.v.declared != a.bill.uses[at].v.declared {
+		return verdict.Verdict{}
+	}
 	if s.outcome.ClosedBy == nil && !s.isOver {
 		s.outcome.ClosedBy = &l.v.text
 		l.p.cellIn(false).ClosedStream()

@@ -24,8 +24,9 @@ const (
 
 // messageLimit is a policy that counts the messages of a stream. The stream's mutex guards it.
 type messageLimit struct {
-	use     // with the current numbers; n is the cost that the request has paid up front
-	at  int // index of the use in the bill
+	use           // with the current numbers
+	at      int   // index of the use in the bill
+	upFront int64 // units that the request has paid
 
 	settle  *expr.Settle // expression that the stream began with
 	request frozenRequest
@@ -33,9 +34,13 @@ type messageLimit struct {
 	keyName string        // for the store of refusals
 	class   shaping.Class // place in the policy's queue
 
-	cost  int64 // of the messages that have passed
-	spent int64 // units that the stream has paid beyond n
-	left  int64 // units that the key had after the last take
+	cost        int64 // of the messages that have passed
+	certainCost int64 // part of cost that the stream's end can't lower
+	spent       int64 // units that the stream has paid beyond upFront
+	left        int64 // units that the key had after the last take
+
+	resetsAt mono.Time // when the key's count is empty again, as of the last take; 0 before the first
+	expired  int64     // part of spent that an earlier period has counted
 
 	mark             strict.Mark // of the last take in Redis
 	isInOutage       bool        // whether the last take was decided without Redis
@@ -68,7 +73,8 @@ func (r *frozenRequest) Dimension(dim int) (string, bool) {
 func (b *Bill) newMessageLimit(at int) messageLimit {
 	u := &b.uses[at]
 	l := messageLimit{
-		use:        use{p: u.p, v: u.v, key: u.key, n: u.n, toppedUp: u.toppedUp},
+		use:        use{p: u.p, v: u.v, key: u.key, toppedUp: u.toppedUp},
+		upFront:    u.n,
 		at:         at,
 		settle:     u.p.settle,
 		request:    freeze(b.req, u.p.settle.Uses()),
@@ -80,17 +86,49 @@ func (b *Bill) newMessageLimit(at int) messageLimit {
 	return l
 }
 
-func (l *messageLimit) paid() int64 { return l.n + l.spent }
+func (l *messageLimit) paid() int64 { return l.upFront + l.spent }
 
 func (l *messageLimit) isEnforced() bool { return !l.v.soft && !l.isLifted }
 
-// costWith returns what the stream costs with more messages in one direction. It is 0 if only the stream's end can tell.
-func (l *messageLimit) costWith(progress *cost.Progress, d cost.Direction, more int64) int64 {
+// costWith returns what the stream costs with more messages in one direction. While settle fails, each message that it counts
+// costs one unit, and the result is not ok.
+func (l *messageLimit) costWith(progress *cost.Progress, d cost.Direction, more int64) (n int64, ok bool) {
 	n, err := progress.Cost(l.settle, &l.request, d, more)
-	if err != nil {
-		return 0
+	if err == nil {
+		return min(n, maxHitUnits), true
 	}
-	return min(n, maxHitUnits)
+	in, out, _ := progress.Messages()
+	n = 0
+	if l.counts[cost.FromClient] {
+		n += in
+	}
+	if l.counts[cost.ToClient] {
+		n += out
+	}
+	return n, false
+}
+
+// updateCost follows messages or bytes that have passed.
+func (l *messageLimit) updateCost(progress *cost.Progress) {
+	n, ok := l.costWith(progress, cost.FromClient, 0)
+	l.cost = max(l.cost, n)
+	if ok && progress.HasBegun() && !l.settle.Needs().Trailers {
+		l.certainCost = n
+	}
+}
+
+// noteDecision takes the result of a take.
+func (l *messageLimit) noteDecision(d limiter.Decision, now mono.Time) {
+	l.expire(now)
+	l.left = d.Left
+	l.resetsAt = now.Add(d.Reset)
+}
+
+// expire notes if the count has begun again. A refund of earlier units would then erase those of other requests.
+func (l *messageLimit) expire(now mono.Time) {
+	if l.resetsAt != 0 && now >= l.resetsAt {
+		l.expired = l.spent
+	}
 }
 
 // follow switches to the policy's successor in a new configuration. If that counts in other buckets, the old limit stays.

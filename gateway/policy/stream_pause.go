@@ -29,7 +29,7 @@ func (a *admission) pause(limit int, d time.Duration, signal <-chan struct{}) ve
 	until := began.Add(d)
 	stop, ok := a.sender.Pause(until)
 	if !ok {
-		return a.closeBy(limit, d)
+		return verdict.NoMemory
 	}
 	if a.pausedBy == nil {
 		a.notePause(limit)

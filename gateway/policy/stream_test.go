@@ -12,6 +12,7 @@ import (
 	"weir/gateway/policy/refusals"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // chatter is one direction of a WebSocket or a gRPC call.
@@ -153,6 +154,8 @@ func TestLongWaitEndsTheStream(t *testing.T) {
 	f("limit: 50, window: 1m, max_wait: 1s", 50, 0)
 	f("limit: 50, window: 1m, action: queue, max_wait: 1s", 50, 0)
 	f("limit: 5, window: 1s, settle: 10 * request.messages", 1, 0)
+	f(`limit: 50, window: 1h, settle: "request.messages * int(request.headers['x-missing'])"`, 50, 0)
+	f("limit: 50, window: 1h, settle: request.messages + response.server_ms", 50, 0)
 }
 
 func TestLongestPauseIsAllowed(t *testing.T) {
@@ -236,7 +239,7 @@ func TestPauseEndsEarly(t *testing.T) {
 		c = openSocket(t, g, "bob")
 		c.isShort = true
 		c.send(2)
-		expect(t, "without memory", c.verdict.Reason, verdict.Limited)
+		expect(t, "without memory", c.verdict, verdict.NoMemory)
 	})
 }
 
@@ -303,4 +306,75 @@ func TestStreamUnderTwoLimits(t *testing.T) {
 		expect(t, "reason", c.verdict.Detail, "message limit exceeded: policy plan")
 		expectAbout(t, "milliseconds", time.Since(began).Milliseconds(), 2500, 100)
 	})
+}
+
+func TestSocketPaysForItsBytes(t *testing.T) {
+	withChat(t, "algorithm: quota, limit: 100, window: day, settle: request.messages + response.bytes", func(t *testing.T, g *Registry) {
+		c := openSocket(t, g, "ann")
+		c.send(1)
+		c.bill.Progress(0, 95)
+		c.send(10)
+		expect(t, "messages", c.passed, 5)
+	})
+}
+
+func TestUnsentMessagesCostNoQuota(t *testing.T) {
+	withChat(t, "limit: 1, window: 1s", func(t *testing.T, g *Registry) {
+		reload(t, g, refusalsYAML+`policies:
+  - {name: rate, limit: 1, window: 10s, action: queue, max_wait: 20s, cost: 0, settle: request.messages}
+  - {name: plan, algorithm: quota, limit: 35, window: day, cost: 0, settle: request.messages}`)
+		c := openSocket(t, g, "ann")
+		c.resetAt = time.Now().Add(time.Second)
+		c.send(2)
+		c.end()
+		expect(t, "left", left(t, g, "plan", plain), 34)
+	})
+}
+
+func TestCallThatMayFailIsBilledAtItsEnd(t *testing.T) {
+	const settle = `settle: "response.trailers['grpc-status'] == '0' ? request.messages : 0"`
+	ann := &call{method: "POST", path: "/", fields: map[string]string{"x-user": "ann", "content-type": "Application/GRPC"}}
+	withChat(t, "algorithm: quota, window: day, limit: 100, "+settle, func(t *testing.T, g *Registry) {
+		b, _ := ann.charge(g)
+		c := &chatter{bill: b, flow: &b.Stream().In}
+		b.Begin(200, nil)
+		c.send(60)
+		b.Progress(0, 0)
+		expect(t, "units while it runs", b.owed(&b.uses[0], false), 0)
+
+		time.Sleep(24 * time.Hour)
+		other := openSocket(t, g, "ann")
+		other.send(30)
+		c.send(10)
+		var trailers http1.Head
+		trailers.Add("Grpc-Status", "13")
+		b.Trailers(&trailers)
+		c.end()
+		expect(t, "units", b.Units(), 0)
+		expect(t, "left after the refund of today's messages", left(t, g, "chat", ann), 70)
+	})
+}
+
+func TestStreamInAnOutage(t *testing.T) {
+	f := func(onOutage string, passed int64, took time.Duration) {
+		withChat(t, "limit: 1, window: 1s", func(t *testing.T, g *Registry) {
+			install := func(onOutage string) {
+				s, err := compile(t, g, refusalsYAML+"redis: {addresses: ['127.0.0.1:1']}\n"+chatYAML("limit: 5, window: 1s, scope: strict, on_outage: "+onOutage))
+				mustDo(t, err)
+				s.redis = storeConfig{} // It never connects.
+				g.Install(s)()
+			}
+			install("local")
+			c := openSocket(t, g, "ann")
+			install(onOutage)
+			time.Sleep(refreshEvery)
+			began := time.Now()
+			c.send(15)
+			expect(t, "messages with "+onOutage, c.passed, passed)
+			expect(t, "time with "+onOutage, time.Since(began), took)
+		})
+	}
+	f("local", 15, 2*time.Second)
+	f("open", 15, 0)
+	f("closed", 1, time.Minute)
 }

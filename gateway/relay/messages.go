@@ -73,8 +73,8 @@ func (r *Relay) admitRequest(up *upload, p []byte) int {
 		m.admitted += int64(n)
 		if v.Reason == verdict.Limited {
 			sender.awaitLastAnswers()
-			r.endCall(tunnel.Limited, grpc.ResourceExhausted, v.Detail)
 		}
+		r.endCallIfRefused(v)
 		sender.resume()
 	}
 	return int(min(m.admitted-m.sent, int64(len(p))))
@@ -85,13 +85,20 @@ func (r *Relay) admitResponse(p []byte) (n int, err error) {
 	sender := &responseSender{callSender: callSender{relay: r}}
 	n, v := throttle.Next(p, &r.limits.response, &r.limits.stream.Out, sender)
 	sender.resume()
-	if v.Reason == verdict.Limited {
-		r.endCall(tunnel.Limited, grpc.ResourceExhausted, v.Detail)
-	}
+	r.endCallIfRefused(v)
 	if v.Refuses() && !r.call.isEnding() {
 		return 0, cmp.Or(sender.failure, errClientLeft)
 	}
 	return n, nil
+}
+
+func (r *Relay) endCallIfRefused(v verdict.Verdict) {
+	switch {
+	case v.Reason == verdict.Limited:
+		r.endCall(tunnel.Limited, grpc.ResourceExhausted, v.Detail)
+	case v.Cause == verdict.ShortOfMemory:
+		r.endCall(tunnel.NoMemory, grpc.Unavailable, tunnel.NoMemory.Reason())
+	}
 }
 
 // callSender is the part of a policy.Sender that both directions of a call share.

@@ -143,7 +143,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 				failed = conn.ErrAborted
 				break
 			}
-			to.WriteBy(mono.Now().Add(stall))
+			to.WriteBy(r.uploadDue(stall))
 			failed, piece = to.Write(piece[:n]), piece[n:]
 		}
 		if failed != nil && !(keeping && to.HTTP2()) {
@@ -162,7 +162,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 		return
 	}
 	if failed == nil {
-		to.WriteBy(mono.Now().Add(stall))
+		to.WriteBy(r.uploadDue(stall))
 		failed = to.End(r.FilterTrailers(c.Trailers()))
 	}
 	c.ReleaseBody()
@@ -171,6 +171,15 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 		r.releaseUpload()
 	}
 	r.startResponseClock(up, to)
+}
+
+// uploadDue returns the deadline of a write that begins now. It has none if the response may be paused, because the endpoint
+// may stop reading then.
+func (r *Relay) uploadDue(stall time.Duration) mono.Time {
+	if r.limits != nil && r.limits.stream.Out.IsEnforced() {
+		return 0
+	}
+	return mono.Now().Add(stall)
 }
 
 // nextUpload waits until the limits and the shaper allow a part of piece, and returns its length. It is 0 if the upload must stop.

@@ -122,7 +122,7 @@ var (
 	requestMemory    = desc("request_memory_bytes", "Memory that requests hold or have reserved for their bodies and buffers.")
 	requestMemoryMax = desc("request_memory_max_bytes", "Memory budget for all requests. Requests can exceed it while the process has free memory.")
 	limiterSettles   = desc("limiter_settles_total", "Requests charged the cost from the 'settle' expression (settled), or the initial cost because the expression failed (estimated).", "policy", "result", "mode")
-	limiterStreams   = desc("limiter_stream_actions_total", "Times that a limit on messages has paused a WebSocket or gRPC stream (paused), or has ended one (closed).", "policy", "action")
+	limiterStreams   = desc("limiter_stream_actions_total", "Times that a limit on messages has paused a WebSocket or gRPC stream (paused), or has ended one (closed).", "policy", "result")
 	limiterDecisions = desc("limiter_decisions_total", "Policy decisions. In shadow mode, refusals are counted but not enforced.", "policy", "decision", "mode")
 
 	limiterExcess = desc("limiter_excess_units", "Amount by which a shared limit can be exceeded in the worst case (bound), and the largest excess known to this gateway (seen).", "policy", "kind")

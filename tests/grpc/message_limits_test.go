@@ -221,7 +221,7 @@ func TestQuotaEndsAStream(t *testing.T) {
 			t.Errorf("the log lacks %s: %s", want, line)
 		}
 	}
-	if want := `weir_limiter_stream_actions_total{action="closed",policy="messages"} 1`; !strings.Contains(get(t, fleet.admins[0]+"/metrics"), want) {
+	if want := `weir_limiter_stream_actions_total{policy="messages",result="closed"} 1`; !strings.Contains(get(t, fleet.admins[0]+"/metrics"), want) {
 		t.Errorf("the metrics lack %s", want)
 	}
 }

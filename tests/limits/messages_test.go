@@ -62,7 +62,7 @@ func TestSocketIOGetsItsRate(t *testing.T) {
 		}
 	}
 	w.Ctl(t, "refusals loud", 0, "messages", "enforce (stream paused)", "50 per 1s")
-	if w.Metric("weir_limiter_stream_actions_total", `action="paused"`) == 0 {
+	if w.Metric("weir_limiter_stream_actions_total", `result="paused"`) == 0 {
 		t.Error("the metrics show no pause")
 	}
 }

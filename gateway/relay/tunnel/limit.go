@@ -70,6 +70,8 @@ func (d *direction) admit(p []byte) (int, error) {
 		t.refuse(v.Detail, LastAnswers)
 	case v.Reason == verdict.Limited:
 		t.refuse(v.Detail, 0)
+	case v.Cause == verdict.ShortOfMemory:
+		t.leaveBy(mono.Now(), NoMemory)
 	case !t.out.closing.Load():
 		return 0, conn.ErrAborted
 	}

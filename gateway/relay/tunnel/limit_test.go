@@ -87,3 +87,23 @@ func TestLimitedWebSocket(t *testing.T) {
 	f("messages after a Close", Options{Idle: time.Second}, slowLimit{left: 9}, maskedClose+five, maskedClose,
 		"idle for too long", Idle, time.Second+closeWait)
 }
+
+// A client that sends all its messages before it reads blocks the other direction for the whole pause.
+func TestPauseStallsNoWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		never := func() bool { return false }
+		limits := &Limits{In: &slowLimit{left: 3, gap: time.Minute}, Out: &slowLimit{left: 1}, WasReset: never, MayPause: func() bool { return true }}
+		client, endpoint, _ := open(new(Registry), Options{WebSocket: true, Idle: 10 * time.Second, Limits: limits})
+		defer endpoint.Close()
+		defer client.Close()
+		go io.Copy(io.Discard, endpoint)
+		go io.WriteString(endpoint, "\x81\x01y")
+		for range 3 {
+			io.WriteString(client, maskedMessage)
+		}
+		got := make([]byte, 3)
+		if _, err := io.ReadFull(client, got); string(got) != "\x81\x01y" {
+			t.Errorf("the client read %q (%v), want the endpoint's message", got, err)
+		}
+	})
+}

@@ -31,6 +31,7 @@ const (
 	Blocked   // likewise
 	Limited   // see Limits
 	Malformed // likewise
+	NoMemory  // likewise
 )
 
 // endings holds the word for the access log, and the reason in a Close frame.
@@ -45,6 +46,7 @@ var endings = [...]struct{ word, reason string }{
 	Blocked:   {"blocked", "blocked by the operator"},
 	Limited:   {"limited", "message limit exceeded"},
 	Malformed: {"malformed", "invalid WebSocket frame"},
+	NoMemory:  {"no_memory", "the gateway is short of memory"},
 }
 
 // String returns the word for the access log. It is empty for NotEnded.

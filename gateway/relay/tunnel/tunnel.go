@@ -142,6 +142,8 @@ func (t *tunnel) closeStatus() (code int, reason string) {
 	switch t.ended {
 	case Limited:
 		return websocket.PolicyViolation, t.refusal
+	case NoMemory:
+		return websocket.TryAgainLater, endings[t.ended].reason
 	case Malformed:
 		return websocket.ProtocolError, endings[t.ended].reason
 	}
@@ -374,7 +376,7 @@ func (d *direction) writeLocked(p []byte) error {
 		d.stats.Messages.Add(uint64(total - d.messages.Swap(total)))
 	}
 	now := mono.Now()
-	d.dst.WriteBy(now.Add(cmp.Or(max(d.t.Idle, 0), writeStall)))
+	d.dst.WriteBy(d.t.writeDue(now))
 	if _, err := d.dst.Write(p[:n]); err != nil {
 		return err
 	}
@@ -385,6 +387,15 @@ func (d *direction) writeLocked(p []byte) error {
 		d.sendCloseLocked()
 	}
 	return nil
+}
+
+// writeDue returns the deadline of a write that begins now. With Limits, only the idle timeout ends one, because a side whose
+// messages are paused may stop reading.
+func (t *tunnel) writeDue(now mono.Time) mono.Time {
+	if t.Limits != nil {
+		return 0
+	}
+	return now.Add(cmp.Or(max(t.Idle, 0), writeStall))
 }
 
 // broken reports whether the bytes are known not to be WebSocket frames. It does not wait for a running write.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"time"
 
 	"weir/internal/match/expr"
 )
@@ -22,7 +23,8 @@ var errStillOpen = errors.New("the stream has not ended")
 // Progress is what settle expressions see of a stream that is open. Until the server says otherwise, the stream counts as a
 // success. Unlike its Response, it may be used by any one goroutine at a time.
 type Progress struct {
-	Sent int64 // body bytes that were passed on
+	Sent     int64 // body bytes that were passed on
+	Tunneled int64 // bytes from the client after an upgrade
 
 	of     *Response
 	status int
@@ -39,6 +41,9 @@ func (p *Progress) Begin(status int, fields Fields) {
 	p.fields = fields
 }
 
+// HasBegun reports whether the head of the response is known.
+func (p *Progress) HasBegun() bool { return p.status != 0 }
+
 // Cost evaluates an expression as if more messages had passed in one direction.
 func (p *Progress) Cost(e *expr.Settle, req expr.Request, d Direction, more int64) (int64, error) {
 	p.more = [2]int64{}
@@ -53,7 +58,10 @@ func (p *Progress) Status() int { return cmp.Or(p.status, http.StatusOK) }
 func (p *Progress) Bytes() int64 { return p.Sent }
 
 // RequestBytes implements expr.Uploaded.
-func (p *Progress) RequestBytes() int64 { return p.of.Received.Load() }
+func (p *Progress) RequestBytes() int64 { return p.of.Received.Load() + p.Tunneled }
+
+// ServerTime implements expr.Timed. The server's time is charged at the end.
+func (p *Progress) ServerTime() time.Duration { return 0 }
 
 // Messages implements expr.Response.
 func (p *Progress) Messages() (in, out int64, ok bool) {

@@ -61,8 +61,12 @@ func (c Code) ServerError() bool {
 
 // IsType reports whether a content type is gRPC's. gRPC-Web does not count.
 func IsType(contentType string) bool {
-	rest, ok := strings.CutPrefix(contentType, "application/grpc")
-	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
+	const name = "application/grpc"
+	if len(contentType) < len(name) || !strings.EqualFold(contentType[:len(name)], name) {
+		return false
+	}
+	rest := contentType[len(name):]
+	return rest == "" || rest[0] == '+' || rest[0] == ';'
 }
 
 // Never is the pushback that tells a client not to try again (gRFC A6).

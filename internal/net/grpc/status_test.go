@@ -28,6 +28,7 @@ func TestIsGRPC(t *testing.T) {
 		}
 	}
 	f("application/grpc", true)
+	f("Application/GRPC+proto", true)
 	f("application/grpc+proto", true)
 	f("application/grpc;x=y", true)
 	f("application/grpc-web", false)

@@ -20,6 +20,7 @@ const (
 	GoingAway       = 1001
 	ProtocolError   = 1002
 	PolicyViolation = 1008
+	TryAgainLater   = 1013
 	NoStatus        = 1005 // a Close without one
 	Abnormal        = 1006 // no Close
 )

@@ -49,12 +49,7 @@ const row = r =>
       r.mode === 'shadow' && t('span.tag', 'shadow'),
       t('span.by', when(r.first, false), r.last !== r.first && [' to ', when(r.last, false)]),
     ),
-    t(
-      'p.why',
-      t('a', { href: href('limits', r.policy) }, name(r.policy)),
-      ` ${effect(r)} `,
-      cause(r),
-    ),
+    t('p.why', t('a', { href: href('limits', r.policy) }, name(r.policy)), ` ${effect(r)} `, cause(r)),
   );
 
 /** @param {Refusal} r */

@@ -42,7 +42,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 	if out.Code != grpc.NoCall && out.Code != grpc.Awaited {
 		metrics.ObserveGRPC(out.Code.Number())
-		failed = failed || out.Code.ServerError()
+		failed = failed || out.CallFailed()
 	}
 	visit.JudgeTarget(out.Reason, end)
 	if cause, counts := x.failure(); counts {
@@ -95,8 +95,7 @@ func (x *exchange) record(end mono.Time) {
 	}
 	cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack
 	byShutdown := out.Reason == verdict.ClientGone && x.client.CutOff()
-	callFailed := out.Code.Known() && out.Code.ServerError() && !out.Ended.IsRoutine()
-	if cutOff || byShutdown || out.Status >= 500 || callFailed {
+	if cutOff || byShutdown || out.Status >= 500 || out.CallFailed() {
 		used.Errors = 1
 	}
 	x.bill.Record(&used)

@@ -28,7 +28,7 @@ func (x *exchange) errorType() string {
 	case out.Reason == verdict.ClientGone:
 	case out.Status >= 500:
 		return strconv.Itoa(out.Status)
-	case out.Code.ServerError():
+	case out.CallFailed():
 		return grpcErrorType(out.Code)
 	case out.Failure != "" && x.broke():
 		return out.Reason.String()

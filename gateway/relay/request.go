@@ -110,6 +110,11 @@ type Outcome struct {
 	Stalled       time.Duration  // how long a body that is no stream had been silent when its client left
 }
 
+// CallFailed reports whether a gRPC call has ended with a server's error, other than the status of a routine ending.
+func (o *Outcome) CallFailed() bool {
+	return o.Code.Known() && o.Code.ServerError() && !o.Ended.IsRoutine()
+}
+
 // SmallBody is the longest request body that is read whole before an endpoint is asked. It can be sent again, and a client that
 // dawdles over it holds no seat.
 const SmallBody = 16 << 10

@@ -156,6 +156,8 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 	isCall := r.relaysCall()
 	if isCall {
 		r.beginCallResponse()
+	} else {
+		r.unwatchCall() // The response has no messages that it could end between.
 	}
 	mayBeStream := isCall || r.web != nil
 	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.

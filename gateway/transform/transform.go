@@ -314,7 +314,11 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	}
 	if r.Upgrade {
 		protocol, _ := in.Get(http1.Upgrade)
-		h.Add("Connection", "Upgrade")
+		options := "Upgrade"
+		if in.Length > 0 { // A server that declines the upgrade may leave the body unread, and take it for the next request.
+			options = "Upgrade, close"
+		}
+		h.Add("Connection", options)
 		h.Add("Upgrade", http1.View(protocol))
 	}
 }

@@ -52,7 +52,7 @@ func (w *drainWait) run(ctx context.Context) (p api.DrainProgress, err error) {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout+drainCallGrace)
 	defer cancel()
 	// A request that picked the server just before the drain may not be counted yet, so one quiet answer is not enough.
-	for wasQuiet := false; ; {
+	for wasQuiet, wasIdle := false, false; ; {
 		p, err = w.ask(ctx)
 		isQuiet := err == nil && !isInUse(&p)
 		isLate := time.Since(start) >= w.timeout
@@ -63,7 +63,7 @@ func (w *drainWait) run(ctx context.Context) (p api.DrainProgress, err error) {
 			w.show(start, err.Error())
 		case isDrainOver(&p):
 			return p, fmt.Errorf("%s is no longer drained in pool %s: weir changes shows who returned it to service", p.Endpoint, p.Pool)
-		case p.Idle && wasQuiet:
+		case p.Idle && wasIdle:
 			return p, nil
 		case p.Idle: // The next answer decides.
 		case isQuiet && (isLate || (wasQuiet && p.Isolated != "")):
@@ -76,6 +76,7 @@ func (w *drainWait) run(ctx context.Context) (p api.DrainProgress, err error) {
 			w.closeAgainIfDue(ctx, &p)
 		}
 		wasQuiet = isQuiet
+		wasIdle = err == nil && p.Idle
 		if !backoff.Sleep(ctx, drainPoll) {
 			return p, fmt.Errorf("waiting for the drain: %w", ctx.Err())
 		}

@@ -122,7 +122,7 @@ func TestDeclinedUpgradeWithABodyEndsItsUpstreamConnection(t *testing.T) {
 	t.Parallel()
 	var peers sync.Map
 	up := harness.Serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if _, isReused := peers.LoadOrStore(r.RemoteAddr, true); isReused {
+		if _, isReused := peers.LoadOrStore(r.RemoteAddr, true); isReused || !r.Close {
 			w.WriteHeader(http.StatusConflict)
 		}
 	})

@@ -108,6 +108,7 @@ func (c *Call) wakeLocked() {
 	}
 }
 
+// tick calls the relay under the lock on purpose: that keeps the relay from ending, and from being reused, meanwhile.
 func (c *Call) tick() {
 	defer c.registry.shield(func() {})
 	c.mu.Lock()

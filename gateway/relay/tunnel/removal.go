@@ -101,8 +101,11 @@ func (r *Registry) dismissAllLocked(all []member, why Ending) {
 func (r *Registry) dismissLocked(m member, wait time.Duration, why Ending) {
 	d := dismissal{why: why}
 	if c, isCall := m.(*Call); isCall {
-		at := mono.Now().Add(wait)
-		c.give(notice{why: why, ifQuietAt: at, latest: at.Add(r.callTimeout)})
+		at, timeout := mono.Now().Add(wait), r.callTimeout
+		if why == Drained { // The operator is waiting, and has asked for the streams to end.
+			timeout = min(timeout, longestFarewell)
+		}
+		c.give(notice{why: why, ifQuietAt: at, latest: at.Add(timeout)})
 		d.cancel = func() { c.withdraw(why) }
 	} else {
 		timer := time.AfterFunc(wait, func() { m.leaveBy(mono.Now(), why) })

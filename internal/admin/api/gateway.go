@@ -26,6 +26,7 @@ var (
 		Pattern: "GET /api/v1/pools",
 		Role:    Viewer,
 		Summary: "List the pools with their endpoints",
+		Lenient: true,
 	})
 
 	GetCluster = endpoint[None, fleet.View](Spec{

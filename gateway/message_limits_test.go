@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -100,9 +101,18 @@ func TestQuotaEndsACall(t *testing.T) {
 
 func TestRetryPaysForItsMessagesOnce(t *testing.T) {
 	t.Parallel()
-	p, cost, _ := counting(t)
-	p.call(t, "/failing", strings.NewReader(strings.Repeat(message(10), 7)))
-	cost("seven messages, tried twice", 7)
+	var received atomic.Int64
+	g, p := calls(t, "    retry: {attempts: 2, budget: 100%, on: [grpc-unavailable]}\n", byMessages, func(w http.ResponseWriter, r *http.Request) {
+		n, _ := io.Copy(io.Discard, r.Body)
+		received.Add(n)
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Grpc-Status", "14")
+	})
+	seven := strings.Repeat(message(10), 7)
+	p.call(t, "/", strings.NewReader(seven))
+	if got, want := received.Load(), int64(2*len(seven)); got != want || g.spent() != 7 {
+		t.Errorf("the endpoint got %d bytes, which cost %d; want %d bytes and 7", got, g.spent(), want)
+	}
 }
 
 func TestCancelEndsAPausedCall(t *testing.T) {

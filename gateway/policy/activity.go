@@ -54,6 +54,8 @@ type Activity struct {
 	Caller    quota.Caller `json:"-"` // of that request
 
 	LastRefused time.Time `json:"-"` // zero without a refusal in the last minute, and at older releases
+
+	CountsMessages bool `json:"-"` // whether the units are the messages of streams, which Rate1m doesn't count one by one
 }
 
 // Remainder is the units that a bucket has left. It is negative, and null in JSON, if that is unknown.
@@ -185,6 +187,7 @@ func (a *Activity) setLeft(d limiter.Decision) {
 func (a *Activity) setVariant(v *variant) {
 	a.Variant = v.share
 	a.Mode = v.mode()
+	a.CountsMessages = v.policy.countsMessages()
 	a.Limit, a.Burst = v.Limit, v.Burst
 	a.PerSecond = 0
 	if r := v.spec.Rate; !v.policy.seats && v.policy.Algorithm != "quota" && v.Limit > 0 {

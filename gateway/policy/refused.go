@@ -121,11 +121,12 @@ func (s *Stream) recordRefusalLocked(l *messageLimit, flags refusalFlags) {
 	}
 	limit := l.v.appliedLimit()
 	if fingerprint := l.fingerprint(s.request, flags, limit); !store.Repeat(fingerprint) {
-		source := sourceOf(l.v, s.entitlement(s.set.registry.current.Load()), s.refreshed)
+		current := s.set.registry.current.Load() // A lean set can't tell what is secret.
+		source := sourceOf(l.v, s.entitlement(current), s.refreshed)
 		if source == sourceRequest { // The numbers have changed since the last refresh.
 			source = sourcePolicy
 		}
-		subject := s.set.describeRefusal(s.request, &l.use, flags, limit, source)
+		subject := current.describeRefusal(s.request, &l.use, flags, limit, source)
 		subject.Key = l.keyName
 		s.set.addRefusal(fingerprint, subject, limit)
 	}

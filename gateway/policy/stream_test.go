@@ -358,16 +358,12 @@ func TestCallThatMayFailIsBilledAtItsEnd(t *testing.T) {
 func TestStreamInAnOutage(t *testing.T) {
 	f := func(onOutage string, passed int64, took time.Duration) {
 		withChat(t, "limit: 1, window: 1s", func(t *testing.T, g *Registry) {
-			install := func(onOutage string) {
-				s, err := compile(t, g, refusalsYAML+"redis: {addresses: ['127.0.0.1:1']}\n"+chatYAML("limit: 5, window: 1s, scope: strict, on_outage: "+onOutage))
-				mustDo(t, err)
-				s.redis = storeConfig{} // It never connects.
-				g.Install(s)()
-			}
-			install("local")
+			s, err := compile(t, g, refusalsYAML+"redis: {addresses: ['127.0.0.1:1']}\n"+chatYAML("limit: 5, window: 1s, scope: strict, on_outage: local"))
+			mustDo(t, err)
+			s.redis = storeConfig{} // It never connects.
+			g.Install(s)()
 			c := openSocket(t, g, "ann")
-			install(onOutage)
-			time.Sleep(refreshEvery)
+			s.policies[0].OnOutage = onOutage // With closed, the handshake would have failed.
 			began := time.Now()
 			c.send(15)
 			expect(t, "messages with "+onOutage, c.passed, passed)
@@ -377,4 +373,23 @@ func TestStreamInAnOutage(t *testing.T) {
 	f("local", 15, 2*time.Second)
 	f("open", 15, 0)
 	f("closed", 1, time.Minute)
+}
+
+func TestStreamFollowsItsCustomer(t *testing.T) {
+	withChat(t, "limit: 1, window: 1s", func(t *testing.T, g *Registry) {
+		s, err := compile(t, g, fmt.Sprintf(plansYAML, "algorithm: quota, window: day, cost: 0, settle: request.messages", somePlans))
+		mustDo(t, err)
+		lean := s.Lean(s.rules.Lean())
+		g.Install(s)()
+		b, r := new(Bill), requestOf(g, acmeOn("free"), "/")
+		b.Charge(s.ForRoute("all"), r, plain)
+		b.Use(lean)
+		r.Rules = lean.rules
+		c := &chatter{bill: b, flow: &b.BeginWebSocket().In}
+		c.send(5)
+		g.Customers.PutCustomer(acmeOn("gold"))
+		c.send(100)
+		expect(t, "messages", c.passed, 10)
+		expectRefusals(t, g, "p acme: 1 over 10 of planacme")
+	})
 }

@@ -63,7 +63,7 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 		s.Error = r.Error
 		v.Request.Enter(request.StageResponse, v.HeadAt)
 	}
-	took := v.HeadAt.Sub(v.Begun)
+	took := v.latency()
 	if r.Code != grpc.Awaited {
 		v.reportOutcome(v.HeadAt)
 	}
@@ -118,7 +118,7 @@ func (v *Visit) reportOutcome(now mono.Time) balancer.Outcome {
 	if listed := v.Pool.breakerStatuses; listed != nil && r.Fault == NoFault && r.Code == grpc.NoCall {
 		v.lease.CountAsFailure(slices.ContainsFunc(listed, func(s config.StatusRange) bool { return s.From <= r.Status && r.Status <= s.To }))
 	}
-	took := v.HeadAt.Sub(v.Begun)
+	took := v.latency()
 	if outcome == balancer.Abandoned {
 		took = now.Sub(max(v.Begun, r.UploadEnd))
 	}
@@ -130,6 +130,15 @@ func (v *Visit) reportOutcome(now mono.Time) balancer.Outcome {
 		v.Overrides.missedAt.Delete(v.Pool)
 	}
 	return outcome
+}
+
+// latency returns how long the last attempt waited for its response. For a gRPC call that excludes a client stream, which lasts as
+// long as its client or a limit takes.
+func (v *Visit) latency() time.Duration {
+	if v.isCall && v.Result.UploadEnd != mono.Never {
+		return v.waited()
+	}
+	return v.HeadAt.Sub(v.Begun)
 }
 
 // outcome is what the balancer learns from the last attempt. Statuses 502 to 504 and their gRPC equivalents are failures. A 500
@@ -172,7 +181,7 @@ func (v *Visit) clientTimedOut() bool {
 // hours must not keep the permit of a half-open breaker. CallPiece, CallEnd and CallCut do nothing unless a status is awaited.
 func (v *Visit) CallPiece() {
 	if v.Result.Code == grpc.Awaited {
-		v.lease.Report(balancer.Success, v.HeadAt.Sub(v.Begun), v.HeadAt)
+		v.lease.Report(balancer.Success, v.latency(), v.HeadAt)
 	}
 }
 
@@ -211,6 +220,6 @@ func (v *Visit) CallCut(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return
 	}
-	v.lease.Report(balancer.Fault, v.HeadAt.Sub(v.Begun), now)
+	v.lease.Report(balancer.Fault, v.latency(), now)
 	v.lease.Broke(now)
 }

@@ -214,6 +214,9 @@ func (k *Key) advise(now time.Time) string {
 	if k.PerSecond == 0 {
 		return fmt.Sprintf("Demand exceeds the concurrency limit of %d.", k.Limit)
 	}
+	if k.CountsMessages { // A paused sender's demand is unknown.
+		return "The key's messages use up the limit."
+	}
 	times := (k.Spent1m + k.Rate1m.Refused*k.Cost) / k.PerSecond
 	total := float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
 	observed := min(now.Sub(k.Watched), time.Minute)

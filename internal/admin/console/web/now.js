@@ -1,6 +1,7 @@
 // Is anything wrong, why, and since when?
 
 import { useData } from './api.js';
+import { advice } from './busiest.js';
 import { LatestChanges, useChanges } from './changes.js';
 import { href, keyName, name, nothing, prose, t, table } from './el.js';
 import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
@@ -8,7 +9,6 @@ import { elapsed, gauge, keyGauge, refused } from './gauge.js';
 import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, problemLink, problemRow, useOrder } from './parts.js';
-import { advice } from './policy.js';
 import { errorCell, errorShare, isDown, isWell, requestRate, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
 import { blockSuspect } from './suspects.js';

@@ -1,13 +1,13 @@
 // Who sends wrong API keys, tokens or passwords?
 
 import { useData } from './api.js';
+import { advice } from './busiest.js';
 import { act } from './dialog.js';
 import { keyName, t } from './el.js';
 import { perSecond } from './format.js';
 import { refused } from './gauge.js';
 import { block } from './keyactions.js';
 import { heading } from './parts.js';
-import { advice } from './policy.js';
 
 const ROWS = 10;
 

@@ -3,50 +3,54 @@
 import { refresh, send, session, useAdmin } from './api.js';
 import { diffTable } from './diff.js';
 import { prose, t } from './el.js';
+import { useFields } from './fields.js';
 import { sentence } from './format.js';
 import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { Copy } from './parts.js';
 
 /** @import { Child } from './el.js' */
-/**
- * @typedef {{name: string, label: string, value?: string | number, type?: string, options?: string[][], required?:
- *   boolean, hint?: string}} Field
- */
-/** @typedef {Record<string, string>} Values */
+/** @typedef {import('./fields.js').Field} Field */
+/** @typedef {import('./fields.js').Values} Values */
 /** @typedef {[method: string, path: string, body?: object]} Request */
 
 /**
  * @typedef {object} Action
  * @property {string} label of its button
  * @property {string} title
- * @property {Child} stake what it does to clients
+ * @property {Child | ((values: Values) => Child)} stake what it does to clients
  * @property {Field[]} [fields]
- * @property {(values: Values) => Request} [request]
+ * @property {(values: Values, changed: Values) => Request} [request] an edit's body has only what is in `changed`
+ * @property {() => Promise<Record<string, string | number | undefined>>} [read] an edit's current values, by field
  * @property {string} [paste] instead of a request: what to put into the configuration file
  * @property {Difference[]} [diff] only for a call that has no dry run
  * @property {string | ((values: Values) => string)} [final] why there is no Undo
  * @property {Action} [otherwise] what to propose if the store lacks what the request names
  * @property {boolean} [needsNote]
- * @property {string} [done] what the page says afterwards
+ * @property {string | ((values: Values) => string)} [done] what the page says afterwards
  */
 
 /** @typedef {{asked?: string, diff?: Difference[], revision?: number, warnings?: string[], error?: string}} Preview */
 
 const TYPING_MS = 250;
+const SHORT_FORM = 6; // fields; a longer form has its preview beside it
 const SETTLING_MS = 1500; // until alerts and the other gateways have followed a change
 
 /** @type {{action: Action, near: DOMRect, page: string} | undefined} */
 let open;
 /** @type {{text: string, undo?: Action} | undefined} */
 let notice;
+/** Whether a change is on its way. Its dialog must stay open, because the response may hold a secret. */
+let isWorking = false;
 
 // A dialog or a notice belongs to its page. The list of changes keeps offering Undo.
 addEventListener('hashchange', () => {
   notice = undefined;
   // The event can come after the new page was drawn, and has opened a dialog of its own.
-  if (open?.page !== location.hash) document.querySelector('dialog')?.close();
+  if (open?.page !== location.hash && !isWorking) document.querySelector('dialog')?.close();
 });
+addEventListener('beforeunload', e => isWorking && e.preventDefault());
+addEventListener('keydown', e => isWorking && e.key === 'Escape' && e.preventDefault());
 
 /** @type {(action: Action, near: DOMRect) => void} */
 const propose = (action, near) => {
@@ -110,16 +114,23 @@ function Dialog({ action, near }) {
   const close = () => ref.current?.close();
   function onClose() {
     if (open?.near !== near) return; // the event comes late, and another dialog may be open by then
+    if (isWorking) return ref.current?.showModal(); // a phone's Back gesture can't be prevented
     open = undefined;
     session.onChange();
   }
   const style = { '--x': `${near.left}px`, '--y': `${near.bottom + 8}px` };
   let content = /** @type {Child} */ (h(Form, { key: action, action, close, onSecret: setSecret }));
   if (secret) content = handOver('Copy the API key now. You won’t be able to see it again.', secret, close);
-  if (action.paste) content = handOver(action.stake, action.paste, close);
+  if (action.paste) content = handOver(textOf(action.stake, {}), action.paste, close);
   return t(
     'dialog',
-    { ref, style, onClose, 'aria-labelledby': 'dialog-title' },
+    {
+      ref,
+      style,
+      onClose,
+      class: Number(action.fields?.length) > SHORT_FORM && 'wide',
+      'aria-labelledby': 'dialog-title',
+    },
     t('h2', { id: 'dialog-title' }, action.title),
     content,
   );
@@ -132,39 +143,70 @@ const handOver = (why, text, close) => [
   t('div.buttons', h(Copy, { text }), t('button', { onClick: close }, 'Close')),
 ];
 
+/** @type {<T>(text: T | ((values: Values) => T), values: Values) => T} */
+const textOf = (text, values) => (text instanceof Function ? text(values) : text);
+
+/** @typedef {ReturnType<typeof useFields>} Typed */
+
 /**
  * Makes an action's call, with further parameters.
- * @type {(action: Action, values: Values, more: Values) => ReturnType<typeof send>}
+ * @type {(action: Action, typed: Typed, more: Values) => ReturnType<typeof send>}
  */
-const submit = (action, values, more) => {
-  const [method, path, body] = action.request?.(values) ?? ['', ''];
+const submit = (action, { values, changed }, more) => {
+  const [method, path, body] = action.request?.(values, changed) ?? ['', ''];
   const query = new URLSearchParams({ ...more, ...(values.note && { note: values.note }) });
   return send(method, `${path}${path.includes('?') ? '&' : '?'}${query}`, body);
 };
 
+/** @type {(action: Action, typed: Typed) => Promise<Preview>} */
+const dryRun = async (action, typed) => {
+  if (action.read && !Object.keys(typed.changed).length) return { diff: [], warnings: [] };
+  const { value, warning } = await submit(action, typed, { dry_run: 'true' });
+  const warnings = [warning, ...(value.warnings ?? [])].filter(Boolean).map(w => w.message ?? w);
+  return { diff: value.diff, revision: value.revision, warnings };
+};
+
+/**
+ * Makes the change that was previewed. Another admin's change in between is no conflict if the preview is still true.
+ * @type {(action: Action, typed: Typed, preview: Preview) => ReturnType<typeof send>}
+ */
+const commit = async (action, typed, { revision, diff, warnings }) => {
+  if (revision === undefined) return submit(action, typed, {});
+  try {
+    return await submit(action, typed, { unchanged_since: String(revision) });
+  } catch (error) {
+    if (/** @type {import('./api.js').Failure} */ (error).status !== 412) throw error;
+    const latest = await dryRun(action, typed).catch(() => undefined);
+    if (JSON.stringify([latest?.diff, latest?.warnings]) !== JSON.stringify([diff, warnings])) throw error;
+    return submit(action, typed, { unchanged_since: String(latest?.revision) });
+  }
+};
+
 /**
  * Returns what the action would change with these values. `attempt` asks again.
- * @type {(action: Action, values: Values, attempt: number) => Preview}
+ * @type {(action: Action, typed: Typed, attempt: number) => Preview}
  */
-const usePreview = (action, values, attempt) => {
+const usePreview = (action, typed, attempt) => {
   const [preview, setPreview] = useState(/** @type {Preview} */ ({}));
-  const asked = JSON.stringify([values, attempt]);
-  const complete = (action.fields ?? []).every(f => !f.required || values[f.name]);
+  const asked = JSON.stringify([typed.values, typed.changed, attempt]);
   useEffect(() => {
-    if (action.diff || !complete) return;
+    if (action.diff || !typed.isComplete) return;
     let wanted = true;
-    const ask = () =>
-      submit(action, values, { dry_run: 'true' })
-        .then(({ value, warning }) => {
-          const warnings = [warning, ...(value.warnings ?? [])].filter(Boolean).map(w => w.message ?? w);
-          return { diff: value.diff, revision: value.revision, warnings };
-        })
-        .catch(e => {
-          const isMissing = [404, 409].includes(e.status) && e.type !== 'urn:weir:problem:reach';
-          if (wanted && open && action.otherwise && isMissing) propose(action.otherwise, open.near);
-          return { error: e.message };
-        })
-        .then(result => wanted && setPreview({ ...result, asked }));
+    async function ask() {
+      let result;
+      try {
+        result = await dryRun(action, typed);
+        // This read follows the dry run, so any later change fails the condition on the dry run's revision.
+        const latest = await action.read?.();
+        if (wanted && latest) typed.update(latest);
+      } catch (error) {
+        const { status, type, message } = /** @type {import('./api.js').Failure} */ (error);
+        const isMissing = (status === 404 || status === 409) && type !== 'urn:weir:problem:reach';
+        if (wanted && open && action.otherwise && isMissing) propose(action.otherwise, open.near);
+        result = { error: message };
+      }
+      if (wanted) setPreview({ ...result, asked });
+    }
     const timer = setTimeout(ask, preview.asked ? TYPING_MS : 0);
     return () => {
       wanted = false;
@@ -172,33 +214,30 @@ const usePreview = (action, values, attempt) => {
     };
   }, [asked]);
   if (action.diff) return { diff: action.diff, warnings: [], asked };
-  if (!complete) return { warnings: ['Fill in the fields to preview the change.'] };
+  if (!typed.isComplete) return { warnings: ['Fill in the fields to preview the change.'] };
   return { ...preview, asked: preview.asked === asked ? asked : undefined };
 };
 
 /** @param {{action: Action, close: () => void, onSecret: (key: string) => void}} props */
 function Form({ action, close, onSecret }) {
   const note = { name: 'note', label: action.needsNote ? 'Reason' : 'Note (optional)', required: action.needsNote };
-  /** @type {Field[]} */
-  const fields = [...(action.fields ?? []), note];
-  const [values, setValues] = useState(Object.fromEntries(fields.map(f => [f.name, String(f.value ?? '')])));
+  const typed = useFields([...(action.fields ?? []), note]);
   const [failure, setFailure] = useState({ attempt: 0, text: '' });
   const [busy, setBusy] = useState(false);
-  const preview = usePreview(action, values, failure.attempt);
-  const final = typeof action.final === 'function' ? action.final(values) : action.final;
-  const ready = !!preview.asked && !!preview.diff?.length && !busy; // only what is shown can be confirmed
+  const preview = usePreview(action, typed, failure.attempt);
+  const final = textOf(action.final, typed.values);
+  const isShown = !!preview.asked && !!preview.diff?.length; // only what is shown can be confirmed
+  const ready = isShown && !typed.conflicts.length && !busy;
 
   /** @param {Event} e */
   async function onSubmit(e) {
     e.preventDefault();
-    if (!ready) return;
+    if (!ready || isWorking) return;
+    isWorking = true;
     setBusy(true);
     try {
-      const condition = /** @type {Values} */ (
-        preview.revision === undefined ? {} : { unchanged_since: String(preview.revision) }
-      );
-      const { value, revision, warning } = await submit(action, values, condition);
-      const text = [action.done, warning && sentence(warning)].filter(Boolean).join(' ');
+      const { value, revision, warning } = await commit(action, typed, preview);
+      const text = [textOf(action.done, typed.values), warning && sentence(warning)].filter(Boolean).join(' ');
       notice = {
         text,
         undo: revision && !final ? undo(revision, `This reverts “${action.title}”.`, preview.diff ?? []) : undefined,
@@ -208,30 +247,36 @@ function Form({ action, close, onSecret }) {
     } catch (error) {
       setFailure({ attempt: failure.attempt + 1, text: explain(/** @type {import('./api.js').Failure} */ (error)) });
     }
+    isWorking = false;
     setBusy(false);
     refresh();
     setTimeout(refresh, SETTLING_MS);
     session.onChange();
   }
 
-  const inputs = fields.map(f => input(f, values[f.name], value => setValues({ ...values, [f.name]: value })));
   const confirm = {
     'aria-disabled': !ready,
     autofocus: !action.fields && !action.needsNote,
     onClick: ignoreDoubleClick,
   };
+  const cancel = action.label.startsWith('Cancel') ? 'Go back' : 'Cancel';
   return t(
     'form',
     { onSubmit },
-    t('p.stake', action.stake),
-    t('div.fields', inputs),
-    failure.text && t('p.failed', { role: 'alert' }, prose(failure.text)),
-    t('div.preview', { 'aria-live': 'polite', 'aria-busy': !preview.asked }, previewed(preview)),
+    t('div.entry', { inert: busy }, t('p.stake', textOf(action.stake, typed.values)), t('div.fields', typed.inputs)),
+    t(
+      'div.outcome',
+      { tabIndex: 0, role: 'group', 'aria-label': 'Preview' },
+      failure.text && t('p.failed', { role: 'alert' }, prose(failure.text)),
+      typed.conflicts,
+      t('div.preview', { 'aria-live': 'polite', 'aria-busy': !preview.asked }, previewed(preview)),
+    ),
     final && t('p.final', t('strong', 'This cannot be undone. '), final),
     t(
       'div.buttons',
       t('button.do', confirm, action.label),
-      t('button', { type: 'button', onClick: close }, action.label.startsWith('Cancel') ? 'Go back' : 'Cancel'),
+      t('button', { type: 'button', disabled: busy, onClick: close }, cancel),
+      t('p.why', { role: 'status' }, busy && 'Applying the change…'),
     ),
   );
 }
@@ -250,18 +295,7 @@ function explain({ status, change, message }) {
 function previewed({ diff, warnings, error }) {
   if (error) return t('p.failed', prose(sentence(error)));
   return [
-    diff && (diff.length ? diffTable(diff, true) : t('p.why', 'No changes to apply.')),
     warnings?.map(warning => t('p.why', prose(sentence(warning)))) ?? t('p.why.waiting', 'Loading preview…'),
+    diff && (diff.length ? diffTable(diff, true) : t('p.why', 'No changes to apply.')),
   ];
 }
-
-/** @type {(field: Field, value: string, set: (value: string) => void) => Child} */
-const input = ({ name, label, type, options, required, hint }, value, set) => {
-  /** @type {import('./el.js').Props} */
-  const props = { name, value, required, onInput: e => set(e.target.value) };
-  const choices = options?.map(([id, text = id]) => t('option', { value: id }, text));
-  const control = choices
-    ? t('select', props, choices)
-    : t('input', { ...props, type, min: type === 'number' ? 0 : undefined, autocomplete: 'off' });
-  return t('label', { class: name }, t('span', label), control, hint && t('small', hint));
-};

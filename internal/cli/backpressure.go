@@ -42,7 +42,7 @@ func backpressureCommand() *cobra.Command {
 		Short: "Show the load, the pools' queues, adaptive rate limits and bandwidth",
 		Long: `Show the load by signal, each pool's permits, queue, shedding, demand and forecast, the adaptive rate limits, and the bandwidth.
 Shedding, shared permits and their queues are the fleet's. The other numbers are this gateway's.
-weir config --admin shows the settings. To change them, edit the file, or use the console or POST /api/v1/backpressure.`,
+weir config --admin shows the settings. To change them, edit the file, or use the console or PATCH /api/v1/backpressure.`,
 		Example: "  weir backpressure\n  weir backpressure --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := fetchOverload(cmd, &gw)

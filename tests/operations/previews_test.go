@@ -53,6 +53,9 @@ func TestPreviewThenChangeThenUndo(t *testing.T) {
 		{"POST silences", `{"match": {"pool": "app"}, "for": "1h"}`, 201, ".pool <nil> app\n"},
 		{"POST pools/app/endpoints/127.0.0.1:1/drain", "", 200, ".drained <nil> true\n"},
 		{"PATCH policies/rate", `{"limit": 7}`, 200, "policies.rate.limit 5 7\n"},
+		{"PATCH policies/rate", `{"set": {"limit": 8}}`, 200, "policies.rate.limit 5 8\n"},
+		{"DELETE policies/rate", "", 204, "policies.rate.limit 5 <nil>\n"},
+		{"PATCH backpressure", `{"queue": {"max_wait": "2s"}}`, 200, " 2s\n"},
 		{"PATCH switches/beta", `{"state": "off"}`, 200, "switches.beta.state on off\n"},
 	} {
 		revision, diff := previewOf(w, c.call, c.body)

@@ -7,7 +7,7 @@ var (
 	AmendPolicy = endpoint[PolicyAmendment, *overlay.Result](Spec{
 		Pattern: "PATCH /api/v1/policies/{name}",
 		Role:    Admin,
-		Summary: "Change a stored policy's limit or burst, or exempt some requests from it",
+		Summary: "Change some of a stored policy's settings, or exempt some requests from it",
 		Audit:   "change policy",
 		Stores:  true,
 		Headers: revisionHeaders,

@@ -18,6 +18,15 @@ var (
 		Headers: etagHeaders,
 	})
 
+	AmendBackpressure = endpoint[BackpressurePatch, Backpressure](Spec{
+		Pattern: "PATCH /api/v1/backpressure",
+		Role:    Admin,
+		Summary: "Change single backpressure settings, and keep the others",
+		Audit:   "set backpressure",
+		Stores:  true,
+		Headers: etagHeaders,
+	})
+
 	DropBackpressure = endpoint[Condition, Backpressure](Spec{
 		Pattern: "DELETE /api/v1/backpressure",
 		Role:    Admin,
@@ -35,11 +44,18 @@ type BackpressureKeys struct {
 	Body []byte `body:"text" doc:"The backpressure settings to override, with the same keys as in the configuration file."`
 }
 
+// BackpressurePatch is a JSON merge patch of the backpressure section.
+type BackpressurePatch struct {
+	Condition
+	Body []byte `body:"text" doc:"The settings to change, with the same keys as in the configuration file. Null restores a setting's default. Removing queue.by also removes queue.weights."`
+}
+
 // BackpressureSettings serves the backpressure section.
 type BackpressureSettings interface {
 	Revision() uint64
 	Backpressure() (view Backpressure, etag string)
 	SetBackpressure(w *Write, body []byte) (view Backpressure, etag string, err error)
+	AmendBackpressure(w *Write, patch []byte) (view Backpressure, etag string, err error)
 	DropBackpressure(*Write) (view Backpressure, etag string, err error)
 }
 
@@ -70,6 +86,9 @@ func BackpressureRoutes(s BackpressureSettings, forReader func(Backpressure) Bac
 		}),
 		Handle(SetBackpressure, func(c *Call, x BackpressureKeys) (Backpressure, error) {
 			return write(c, func() (Backpressure, string, error) { return s.SetBackpressure(c.Write, x.Body) })
+		}),
+		Handle(AmendBackpressure, func(c *Call, x BackpressurePatch) (Backpressure, error) {
+			return write(c, func() (Backpressure, string, error) { return s.AmendBackpressure(c.Write, x.Body) })
 		}),
 		Handle(DropBackpressure, func(c *Call, _ Condition) (Backpressure, error) {
 			return write(c, func() (Backpressure, string, error) { return s.DropBackpressure(c.Write) })

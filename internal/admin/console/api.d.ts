@@ -16,8 +16,8 @@ interface Responses {
   config: {
     dimensions: { name: string; from: string; secret: boolean }[] | null;
     default_scope?: string;
-    plans?: { name: string }[];
-    prices?: unknown[] | null;
+    plans?: { name: string; prices?: { currency: string }[] | null }[];
+    prices?: { currency: string }[] | null;
     usage: { by: string[] | null; timezone: string };
   };
   control: Control;
@@ -108,6 +108,13 @@ interface Policy extends Limit {
   scope: 'local' | 'cluster' | 'strict';
   action: 'reject' | 'queue' | 'tag';
   max_wait: string;
+  order?: string;
+  misfit?: { reason: string; in_force: boolean };
+  cost: string;
+  settle: string;
+  derived_bursts?: Record<string, number | string>;
+  /** The console adds this to a policy that charges prices. */
+  currency?: string;
   routes: string[];
   when: string;
   overrides: { when: string; limit: number | string }[];

@@ -124,6 +124,10 @@ func (g *gateway) SetBackpressure(w *api.Write, body []byte) (api.Backpressure, 
 	return api.Backpressure{Enabled: true}, "v2", nil
 }
 
+func (g *gateway) AmendBackpressure(w *api.Write, patch []byte) (api.Backpressure, string, error) {
+	return g.SetBackpressure(w, patch)
+}
+
 func (g *gateway) DropBackpressure(w *api.Write) (api.Backpressure, string, error) {
 	g.asked = append(g.asked, "no backpressure by "+w.Who)
 	return api.Backpressure{Enabled: true}, "v0", nil

@@ -38,8 +38,17 @@ func (e *Editor) backpressureForReader(view api.Backpressure) api.Backpressure {
 
 // SetBackpressure lays the keys in body over those of the file.
 func (e *Editor) SetBackpressure(w *api.Write, body []byte) (view api.Backpressure, etag string, err error) {
+	return e.editBackpressure(w, func(d *overlay.Draft) error { return d.SetBackpressure(withoutState(body)) })
+}
+
+// AmendBackpressure changes only the settings in patch.
+func (e *Editor) AmendBackpressure(w *api.Write, patch []byte) (view api.Backpressure, etag string, err error) {
+	return e.editBackpressure(w, func(d *overlay.Draft) error { return d.AmendBackpressure(patch) })
+}
+
+func (e *Editor) editBackpressure(w *api.Write, edit func(*overlay.Draft) error) (view api.Backpressure, etag string, err error) {
 	plan, err := e.config.Edit(w, "set backpressure", "", func(d *overlay.Draft) error {
-		return cmp.Or(d.Require(overlay.Backpressure, "", w.IfMatch), d.SetBackpressure(withoutState(body)))
+		return cmp.Or(d.Require(overlay.Backpressure, "", w.IfMatch), edit(d))
 	})
 	if err != nil {
 		return view, "", err

@@ -41,8 +41,8 @@ func (e *Editor) Routes() []api.Route {
 		api.HistoryRoutes(e),
 	)
 	previewed := []*api.Spec{
-		api.Policies.Create.Spec, api.AmendPolicy.Spec, api.AmendSwitch.Spec,
-		api.SetBackpressure.Spec, api.DrainEndpoint.Spec, api.ResumeEndpoint.Spec,
+		api.Policies.Create.Spec, api.Policies.Delete.Spec, api.AmendPolicy.Spec, api.AmendSwitch.Spec,
+		api.SetBackpressure.Spec, api.AmendBackpressure.Spec, api.DrainEndpoint.Spec, api.ResumeEndpoint.Spec,
 	}
 	for i, route := range routes {
 		if slices.ContainsFunc(previewed, func(s *api.Spec) bool { return s.Pattern == route.Spec.Pattern }) {

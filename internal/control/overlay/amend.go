@@ -15,6 +15,8 @@ type PolicyChange struct {
 	Limit  *config.Units `json:"limit,omitempty" doc:"The new limit, in units or as a size such as 10GiB. Omit it to keep the current limit."`
 	Burst  *config.Units `json:"burst,omitempty" doc:"The new burst size, in units or as a size. Omit it to keep the current size."`
 	Exempt string        `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
+
+	Set map[string]any `json:"set,omitempty" doc:"New values for any of the policy's keys, as in the configuration file. Null removes a key, so that its default or the parent's value applies."`
 }
 
 // SwitchChange sets some keys of a switch. Those that it leaves out stay as they are.
@@ -26,6 +28,12 @@ type SwitchChange struct {
 // AmendPolicy drafts a change of a stored policy.
 func (d *Draft) AmendPolicy(name string, change PolicyChange) error {
 	return d.amend(Policy, name, func(keys map[string]any) {
+		for key, value := range change.Set {
+			keys[key] = value
+			if value == nil {
+				delete(keys, key)
+			}
+		}
 		if change.Limit != nil {
 			keys["limit"] = *change.Limit
 		}

@@ -33,9 +33,9 @@ export async function until(what, check) {
 
 // These ports are below those of the Go tests and of outgoing connections.
 // Test files run side by side, so each takes its own range.
-const suite = ['browser.js', 'jobs.js', 'billing.js'].indexOf(basename(process.argv[1]));
+const suite = ['browser.js', 'jobs.js', 'billing.js', 'edits.js'].indexOf(basename(process.argv[1]));
 let port = 10100 + (suite + 1) * 450;
-async function listen(server) {
+export async function listen(server) {
   const address = `127.0.0.1:${++port}`;
   return once(server.listen(port, '127.0.0.1'), 'listening').then(
     () => address,

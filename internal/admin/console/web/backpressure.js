@@ -1,9 +1,9 @@
 // The backpressure settings, and the dialog that changes them.
 
-import { useData } from './api.js';
+import { call, useData } from './api.js';
 import { act } from './dialog.js';
 import { facts } from './el.js';
-import { dimensionsOf } from './newpolicy.js';
+import { dimensionsOf } from './policyform.js';
 
 /** @import { Action, Field, Values } from './dialog.js' */
 
@@ -44,25 +44,18 @@ export const settingFacts = section =>
     ['Set through the API', section.by_api?.join(', ')],
   ]);
 
-/**
- * Returns the body that changes some settings. A posted group replaces the whole group, so it repeats the other keys.
- * @type {(section: Backpressure, values: Values) => object}
- */
-const changes = (section, values) => {
-  /** @type {Record<string, any>} */
-  const body = {};
-  const auto = { ...section['x-auto'] };
-  for (const { name } of SETTINGS) {
-    const text = values[name].trim();
-    if (text === settingOf(section, name)) continue;
+/** Returns a merge patch. Null restores a default. @param {Values} changed */
+function patchOf(changed) {
+  /** @type {Record<string, unknown>} */
+  const patch = {};
+  for (const [name, text] of Object.entries(changed)) {
     const [group, key] = name.split('.');
-    const value = /^[\d.]+$/.test(text) ? Number(text) : text;
-    if (name === 'load_shedding') body[name] = text === 'on' ? {} : null;
-    else body[group] = key ? { ...(body[group] ?? section[group]), [key]: value } : value;
-    delete auto[name];
+    const value = /^\d*\.?\d+$/.test(text) ? Number(text) : text || null;
+    if (name === 'load_shedding') patch[name] = text === 'on' ? {} : null;
+    else patch[group] = key ? { .../** @type {Group} */ (patch[group]), [key]: value } : value;
   }
-  return { ...body, 'x-auto': auto };
-};
+  return patch;
+}
 
 /** @param {{section: Backpressure}} props */
 export function ChangeSettings({ section }) {
@@ -70,6 +63,7 @@ export function ChangeSettings({ section }) {
   /** @type {Action} */
   const action = {
     label: 'Change settings',
+    confirm: 'Save',
     title: 'Change the backpressure settings',
     stake:
       'The change applies at once to all pools without their own settings. Until you undo it, the configuration file no longer applies to the groups of settings that you change.',
@@ -78,7 +72,11 @@ export function ChangeSettings({ section }) {
       value: settingOf(section, field.name),
       options: field.name === 'queue.by' ? dimensions : field.options,
     })),
-    request: values => ['POST', 'backpressure', changes(section, values)],
+    async read() {
+      const latest = await call('GET', 'backpressure');
+      return Object.fromEntries(SETTINGS.map(({ name }) => [name, settingOf(latest, name)]));
+    },
+    request: (_, changed) => ['PATCH', 'backpressure', patchOf(changed)],
     done: 'The backpressure settings were changed.',
   };
   return act(action, '');

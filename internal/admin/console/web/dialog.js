@@ -17,12 +17,13 @@ import { Copy } from './parts.js';
 /**
  * @typedef {object} Action
  * @property {string} label of its button
+ * @property {string} [confirm] label of the dialog's button, if that differs
  * @property {string} title
  * @property {Child | ((values: Values) => Child)} stake what it does to clients
  * @property {Field[]} [fields]
  * @property {(values: Values, changed: Values) => Request} [request] an edit's body has only what is in `changed`
  * @property {() => Promise<Record<string, string | number | undefined>>} [read] an edit's current values, by field
- * @property {string} [paste] instead of a request: what to put into the configuration file
+ * @property {string | ((values: Values, changed: Values) => string)} [paste] instead of a request: what to put into the configuration file
  * @property {Difference[]} [diff] only for a call that has no dry run
  * @property {string | ((values: Values) => string)} [final] why there is no Undo
  * @property {Action} [otherwise] what to propose if the store lacks what the request names
@@ -118,17 +119,19 @@ function Dialog({ action, near }) {
     open = undefined;
     session.onChange();
   }
+  const isLong = Number(action.fields?.length) > SHORT_FORM;
   const style = { '--x': `${near.left}px`, '--y': `${near.bottom + 8}px` };
   let content = /** @type {Child} */ (h(Form, { key: action, action, close, onSecret: setSecret }));
   if (secret) content = handOver('Copy the API key now. You won’t be able to see it again.', secret, close);
-  if (action.paste) content = handOver(textOf(action.stake, {}), action.paste, close);
+  if (typeof action.paste === 'string') content = handOver(textOf(action.stake, {}), action.paste, close);
+  else if (action.paste) content = h(Snippet, { action, write: action.paste, close });
   return t(
     'dialog',
     {
       ref,
       style,
       onClose,
-      class: Number(action.fields?.length) > SHORT_FORM && 'wide',
+      class: isLong && 'wide',
       'aria-labelledby': 'dialog-title',
     },
     t('h2', { id: 'dialog-title' }, action.title),
@@ -142,6 +145,26 @@ const handOver = (why, text, close) => [
   t('pre', text),
   t('div.buttons', h(Copy, { text }), t('button', { onClick: close }, 'Close')),
 ];
+
+/**
+ * A form for something that only the file can change. It shows what to paste instead of a diff.
+ * @param {{action: Action, write: (values: Values, changed: Values) => string, close: () => void}} props
+ */
+function Snippet({ action, write, close }) {
+  const typed = useFields(action.fields ?? []);
+  const text = write(typed.values, typed.changed);
+  return t(
+    'form',
+    { onSubmit: e => e.preventDefault() },
+    entry(action, typed),
+    t('div.outcome', text ? t('pre', text) : t('p.preview.why', 'Change a field to see what to paste.')),
+    t('div.buttons', text && h(Copy, { text, inForm: true }), t('button', { type: 'button', onClick: close }, 'Close')),
+  );
+}
+
+/** @type {(action: Action, typed: Typed, inert?: boolean) => Child} */
+const entry = (action, typed, inert) =>
+  t('div.entry', { inert }, t('p.stake', textOf(action.stake, typed.values)), t('div.fields', typed.inputs));
 
 /** @type {<T>(text: T | ((values: Values) => T), values: Values) => T} */
 const textOf = (text, values) => (text instanceof Function ? text(values) : text);
@@ -263,7 +286,7 @@ function Form({ action, close, onSecret }) {
   return t(
     'form',
     { onSubmit },
-    t('div.entry', { inert: busy }, t('p.stake', textOf(action.stake, typed.values)), t('div.fields', typed.inputs)),
+    entry(action, typed, busy),
     t(
       'div.outcome',
       { tabIndex: 0, role: 'group', 'aria-label': 'Preview' },
@@ -274,7 +297,7 @@ function Form({ action, close, onSecret }) {
     final && t('p.final', t('strong', 'This cannot be undone. '), final),
     t(
       'div.buttons',
-      t('button.do', confirm, action.label),
+      t('button.do', confirm, action.confirm ?? action.label),
       t('button', { type: 'button', disabled: busy, onClick: close }, cancel),
       t('p.why', { role: 'status' }, busy && 'Applying the change…'),
     ),

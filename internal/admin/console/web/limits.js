@@ -7,10 +7,10 @@ import { allowance, perSecond } from './format.js';
 import { fill, keyGauge, refused } from './gauge.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { AddPolicy } from './newpolicy.js';
 import { loaded, useFirst, useOrder, useSearch } from './parts.js';
 import { Penalties } from './penalties.js';
 import { PolicyDetail } from './policy.js';
+import { AddPolicy, withDefaults } from './policyform.js';
 import { Suspects } from './suspects.js';
 
 /** @typedef {Policy & {refused?: number, keys: Key[]}} Row */
@@ -38,7 +38,8 @@ const terms = p => [
 export function Limits({ item }) {
   return t(
     'div.inner',
-    loaded(useData('policies'), policies => {
+    loaded(useData('policies'), listed => {
+      const policies = listed.map(withDefaults);
       if (!policies.length) return [firstLimit(), h(Suspects, {}), h(Blocks, {})];
       const policy = policies.find(p => p.name === item);
       const detail = policy

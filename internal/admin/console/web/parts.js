@@ -83,11 +83,11 @@ export const useChoice = (label, options) => {
 /** A section's heading, with its buttons at the end of the line. @type {(title: Child, ...more: Child[]) => Child} */
 export const heading = (title, ...more) => t('div.heading', t('h2', title), more);
 
-/** Browsers have a clipboard only on loopback and with TLS. @param {{text: string}} props */
-export function Copy({ text }) {
+/** Browsers have a clipboard only on loopback and with TLS. @param {{text: string, inForm?: boolean}} props */
+export function Copy({ text, inForm }) {
   const [copied, setCopied] = useState('');
   const onClick = () => navigator.clipboard.writeText(text).then(() => setCopied(text));
-  const ref = useFocus(!!document.querySelector('dialog[open]'));
+  const ref = useFocus(!inForm && !!document.querySelector('dialog[open]'));
   return isSecureContext ? t('button.do', { ref, onClick }, copied === text ? 'Copied' : 'Copy') : null;
 }
 

@@ -2,18 +2,22 @@
 
 import { useData } from './api.js';
 import { Keys } from './busiest.js';
-import { facts, name, t, table } from './el.js';
+import { act } from './dialog.js';
+import { facts, href, name, prose, t, table } from './el.js';
 import { allowance, num } from './format.js';
 import { isRate } from './gauge.js';
 import { h } from './lib/preact.js';
 import { useFocus } from './parts.js';
+import { deletePolicy, editPolicy, otherSettings } from './policyform.js';
 import { PolicyRefusals } from './refusals.js';
 import { WhatIf } from './whatif.js';
 
 const COUNTED = { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' };
 
 /** @param {{policy: Policy}} props */
-export function PolicyDetail({ policy: p }) {
+export function PolicyDetail({ policy }) {
+  const config = useData('config').value;
+  const p = { ...policy, currency: currencyOf(policy, config) };
   const plans = useData('plans').value?.plans ?? [];
   const byPlan = plans.some(plan => Object.hasOwn(plan.limits ?? {}, p.name));
   const who = p.dimensions.length ? `Each ${p.dimensions.join(' and ')} gets` : 'All requests share';
@@ -22,14 +26,22 @@ export function PolicyDetail({ policy: p }) {
     p.mode === 'shadow'
       ? 'are counted but allowed'
       : { reject: 'get 429', queue: `are queued for up to ${p.max_wait}`, tag: 'are tagged and allowed' }[p.action];
+  const others = otherSettings(p).filter(([key]) => !['parent', 'reset_when', 'penalty', 'overrides'].includes(key));
   return [
-    t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
+    t(
+      'div.title',
+      t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
+      !p.misfit && act(editPolicy(p, config), ''),
+      p.source !== 'file' && act(deletePolicy(p)),
+    ),
     t(
       'p.lead',
+      { hidden: p.misfit?.in_force === false },
       p.mode === 'off'
         ? 'This policy is off and doesn’t limit any requests.'
         : `${who} ${allowance(p)}${burst}${byPlan ? ' by default' : ''}. Requests over the limit ${rest}.`,
     ),
+    p.misfit && t('p.failed', 'This gateway rejected the stored policy. ', prose(p.misfit.reason)),
     byPlan && [t('h2', 'Limits by plan'), planLimits(p, plans)],
     t('h2', 'Busiest keys'),
     h(Keys, { policy: p }),
@@ -39,10 +51,13 @@ export function PolicyDetail({ policy: p }) {
       isRate(p) &&
       typeof p.limit === 'number' &&
       !(p.distinct || p.penalty || p.reset_when) &&
-      h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
+      h(WhatIf, { policy }),
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
+      ['Parent', p.parent && t('a.link', { href: href('limits', p.parent) }, name(p.parent))],
+      ['Queue order', p.action === 'queue' && (p.order ?? 'arrival')],
+      ['Longest wait', p.max_wait !== '0s' && p.max_wait],
       ['Scope', `${p.scope}: counted ${COUNTED[p.scope]}`],
       ['Current limit', p.adaptive && t('a.link', { href: '#/overload' }, 'on the Overload page')],
       ['Routes', p.routes.join(', ') || 'all'],
@@ -53,6 +68,7 @@ export function PolicyDetail({ policy: p }) {
         'Overrides',
         p.overrides.length > 0 && p.overrides.map(o => t('p', `${allowance(p, o.limit)} if `, t('code', o.when))),
       ],
+      ['Other settings', others.length > 0 && others.map(([key, text]) => t('p', t('code', `${key}: ${text}`)))],
       [
         'Defined in',
         p.source === 'file' ? 'the configuration file' : p.durable ? 'the control store' : 'memory (lost on restart)',
@@ -60,6 +76,16 @@ export function PolicyDetail({ policy: p }) {
     ]),
   ];
 }
+
+/**
+ * Returns the currency of a policy that charges prices, if all prices have the same one.
+ * @type {(p: Policy, config?: Responses['config']) => string | undefined}
+ */
+const currencyOf = (p, config) => {
+  const prices = [config, ...(config?.plans ?? [])].flatMap(owner => owner?.prices ?? []);
+  const currencies = new Set(prices.map(price => price.currency));
+  return /\.price\b/.test(`${p.cost} ${p.settle}`) && currencies.size === 1 ? [...currencies][0] : undefined;
+};
 
 /** @param {NonNullable<Policy['penalty']>} penalty */
 const penaltyLength = penalty =>

@@ -1,6 +1,6 @@
 // Which features are on, and for whom?
 
-import { useData } from './api.js';
+import { call, useData } from './api.js';
 import { act } from './dialog.js';
 import { name, nothing, path, t } from './el.js';
 import { percent, sentence } from './format.js';
@@ -66,6 +66,7 @@ const share = s => ({
   title: `Change the rollout for ${s.name}`,
   stake: ['If you increase the percentage, clients that already have the feature keep it.', replacesFile(s)],
   fields: [{ name: 'share', label: 'Rollout percentage', value: parseFloat(s.share), required: true }],
+  read: async () => ({ share: parseFloat((await call('GET', path`switches/${s.name}`)).share) }),
   request: values => ['PATCH', path`switches/${s.name}`, { share: values.share.trim().replace(/\s*%?$/, '%') }],
   done: `Rollout updated for ${s.name}.`,
 });

@@ -2,24 +2,35 @@
 
 import { call } from './api.js';
 import { act } from './dialog.js';
-import { keyName, path, t } from './el.js';
+import { keyName, t } from './el.js';
 import { allowance, num, percent, sentence, span } from './format.js';
 import { useEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { Copy, loaded } from './parts.js';
+import { applyTrial, burstFollowsLimit } from './policyform.js';
 
 /** @param {{policy: Policy}} props */
 export function WhatIf({ policy }) {
-  const current = {
-    limit: Number(policy.limit),
-    burst: policy.algorithm.endsWith('window') ? undefined : Number(policy.burst) || undefined,
-  };
-  const [trial, setTrial] = useState(current);
+  // Only what the user has set, and the policy as it was before.
+  const [{ typed, seen }, setTyped] = useState({
+    typed: /** @type {{limit?: number, burst?: number}} */ ({}),
+    seen: policy,
+  });
+  const current = { limit: Number(policy.limit), burst: Number(policy.burst) || undefined };
+  const limit = typed.limit ?? current.limit;
+  const burst = typed.burst ?? (burstFollowsLimit(policy) ? limit : current.burst);
+  const trial = { limit, burst };
+  const changed = limit !== current.limit || burst !== current.burst;
+  /** @param {typeof typed} values */
+  const set = values => setTyped({ typed: { ...typed, ...values }, seen: changed ? seen : policy });
+  const startOver = () => setTyped({ typed: {}, seen: policy });
+  useEffect(() => {
+    if (!changed) startOver(); // The trial was applied.
+  }, [current.limit, current.burst]);
   const [reading, setReading] = useState(
     /** @type {import('./api.js').Reading<Simulation> & {changed?: boolean}} */ ({}),
   );
   const queue = useRef(/** @type {Promise<unknown>} */ (Promise.resolve()));
-  const changed = trial.limit !== current.limit || trial.burst !== current.burst;
   useEffect(() => {
     let wanted = true;
     const simulate = () =>
@@ -35,41 +46,35 @@ export function WhatIf({ policy }) {
       wanted = false;
       clearTimeout(timer);
     };
-  }, [trial]);
+  }, [limit, burst, changed]);
 
-  const yaml = `limit: ${trial.limit}${trial.burst ? `, burst: ${trial.burst}` : ''}`;
+  // The file may have a burst that equals its limit, and that burst would not follow.
+  const written = policy.source === 'file' ? trial : typed;
+  const yaml = Object.entries(written)
+    .filter(([, value]) => value)
+    .map(([key, value]) => `${key}: ${value}`)
+    .join(', ');
   return t(
     'section.whatif',
     t('h2', 'Try a different limit on recent traffic'),
     t(
       'div.dials',
-      dial(`Limit (currently ${allowance(policy)})`, current.limit, trial.limit, limit =>
-        setTrial({ ...trial, limit }),
-      ),
-      current.burst && trial.burst && dial('Burst', current.burst, trial.burst, burst => setTrial({ ...trial, burst })),
+      dial(`Limit (currently ${allowance(policy)})`, current.limit, limit, value => set({ limit: value })),
+      current.burst && burst && dial('Burst', current.burst, burst, value => set({ burst: value })),
     ),
     loaded(reading, result => outcome(result, reading.changed)),
     changed &&
       t(
         'div.line.act',
-        policy.source === 'file' ? h(Copy, { text: yaml }) : act(apply(policy, trial), 'do'),
+        policy.source === 'file' ? h(Copy, { text: yaml }) : act(applyTrial(seen, typed), 'do'),
         t('code.grow', yaml),
-        t('button', { onClick: () => setTrial(current) }, 'Start over'),
+        t('button', { onClick: startOver }, 'Start over'),
       ),
     changed &&
       policy.source === 'file' &&
       t('p.why.after', 'This policy is defined in the configuration file. Paste these values there to apply them.'),
   );
 }
-
-/** @type {(policy: Policy, trial: {limit: number, burst?: number}) => import('./dialog.js').Action} */
-const apply = (policy, trial) => ({
-  label: 'Apply',
-  title: `Set ${policy.name} to ${allowance(policy, trial.limit)}`,
-  stake: 'The new limit applies immediately. Plan limits, overrides and custom limits are not affected.',
-  request: () => ['PATCH', path`policies/${policy.name}`, trial],
-  done: `${policy.name} now allows ${allowance(policy, trial.limit)}.`,
-});
 
 /**
  * A slider from a tenth to ten times the current value, and a field for an exact one.

@@ -42,7 +42,9 @@ func (c *Config) withFormerDefaults() *Config {
 		former.DefaultScope = ""
 	}
 	former.Node.DataDir = cmp.Or(c.source.relativeDataDir, c.Node.DataDir)
-	former.ShutdownTimeout = cmp.Or(c.source.plainShutdown, c.ShutdownTimeout)
+	if plain := c.source.plainShutdown; plain != 0 {
+		former.ShutdownTimeout = min(c.ShutdownTimeout, plain) // The fleet's hash has cleared the key.
+	}
 	if c.source.infersPayer {
 		former.Usage.By = nil
 	}

@@ -69,7 +69,7 @@ func TestDryRunAndUnchangedSince(t *testing.T) {
 	f.put("", "p", "{limit: 5}", 200)
 	var preview api.Preview
 	must(t, json.Unmarshal(f.put("dry_run=true", "p", "{limit: 6}", 200).Body.Bytes(), &preview))
-	if preview.Revision != 1 || len(preview.Diff) != 1 {
+	if preview.Revision != 1 || len(preview.Diff) != 2 { // The burst follows the limit.
 		t.Errorf("the preview is %+v", preview)
 	}
 	f.expect("a p=5")

@@ -80,7 +80,7 @@ func (d *Draft) amend(kind Kind, name string, edit func(keys map[string]any)) er
 	key := kind.key(name)
 	keys := d.l.written(key)
 	if item.stored == "" {
-		if d.replaced[key], err = copyKeys(keys, item.View); err != nil {
+		if err := copyKeys(keys, item.View); err != nil {
 			return err
 		}
 	}
@@ -93,16 +93,15 @@ func (d *Draft) amend(kind Kind, name string, edit func(keys map[string]any)) er
 	return d.Put(kind, name, text)
 }
 
-// copyKeys adds the keys of an item of the file to keys, except the empty ones. It returns them as the store would keep them.
-func copyKeys(keys map[string]any, view any) (string, error) {
+// copyKeys adds the keys of an item of the file to keys, except the empty ones.
+func copyKeys(keys map[string]any, view any) error {
 	text, err := json.Marshal(view)
 	if err != nil {
-		return "", err
+		return err
 	}
 	if err := json.Unmarshal(text, &keys); err != nil {
-		return "", err
+		return err
 	}
 	maps.DeleteFunc(keys, func(name string, value any) bool { return name == "name" || value == "" })
-	text, err = json.Marshal(keys)
-	return string(text), err
+	return nil
 }

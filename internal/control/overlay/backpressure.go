@@ -24,9 +24,11 @@ const writtenMark = " "
 // autoField lists the keys that are auto, in a response and in a request that sends it back.
 const autoField = "x-auto"
 
+const backpressureSection = "backpressure"
+
 var backpressureKind = kindSpec{
 	prefix:      Backpressure,
-	section:     "backpressure",
+	section:     backpressureSection,
 	apply:       applyBackpressure,
 	sectionView: viewBackpressure,
 	nameAt:      backpressureKeyAt,

@@ -143,11 +143,11 @@ func (d *Draft) planCustomers(p *Plan) {
 		p.Values[key] = ch.New
 		changes = append(changes, ch)
 	}
-	p.Diff = append(p.Diff, customersDiff(changes)...)
+	p.Diff = append(p.Diff, d.l.customersDiff(changes)...)
 }
 
 // customersDiff returns the differences of the customers and keys among changes. They show no hash.
-func customersDiff(changes []control.Change) (all []Difference) {
+func (l *Layer) customersDiff(changes []control.Change) (all []Difference) {
 	values := func(key, value string) map[string]any {
 		var v any
 		decoder := json.NewDecoder(strings.NewReader(stored.View(key, value)))
@@ -164,11 +164,51 @@ func customersDiff(changes []control.Change) (all []Difference) {
 		}
 		count++
 		if count <= maxCustomerDiffs {
-			all = append(all, differences(values(ch.Key, ch.Old), values(ch.Key, ch.New), false)...)
+			was, now := values(ch.Key, ch.Old), values(ch.Key, ch.New)
+			if kind, _ := split(ch.Key); kind == Customer && len(was) > 0 && len(now) > 0 {
+				l.addUsualLimits(was, now, pathOf(ch.Key))
+				l.addUsualLimits(now, was, pathOf(ch.Key))
+			}
+			all = append(all, differences(was, now, false)...)
 		}
 	}
 	if count > maxCustomerDiffs {
 		all = append(all, Difference{Path: "…", New: fmt.Sprintf("%d more customers and keys", count-maxCustomerDiffs)})
 	}
 	return all
+}
+
+// addUsualLimits gives a customer's values the limit that applies without a custom one, wherever the other version has one.
+func (l *Layer) addUsualLimits(values, other map[string]any, customer string) {
+	plan, _ := values[customer+".plan"].(string)
+	for path := range other {
+		rest, isCustom := strings.CutPrefix(path, customer+".limits.")
+		policy, isLimit := strings.CutSuffix(rest, ".limit")
+		if !isCustom || !isLimit || values[path] != nil {
+			continue
+		}
+		if limit, isKnown := usualLimit(l.Conf, plan, policy); isKnown {
+			values[path] = json.Number(strconv.FormatInt(limit, 10))
+		}
+	}
+}
+
+// usualLimit returns a policy's limit under a plan, which may be "". It is not known if it depends on the request.
+func usualLimit(conf *config.Config, plan, policy string) (limit int64, isKnown bool) {
+	p := policyNamed(conf, policy)
+	i := slices.IndexFunc(conf.Plans, func(known config.Plan) bool { return known.Name == plan })
+	switch {
+	case p == nil, i < 0 && len(conf.Plans) > 0: // A route may give it a default plan.
+		return 0, false
+	case i >= 0 && conf.Plans[i].Limits[policy].Limit != 0:
+		limit = conf.Plans[i].Limits[policy].Limit
+	case p.Relative(-1):
+		return 0, false
+	default:
+		limit = p.Numbers(-1, config.Numbers{}).Limit
+	}
+	if limit == config.ZeroLimit {
+		return 0, true
+	}
+	return limit, true
 }

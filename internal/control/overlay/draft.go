@@ -25,7 +25,6 @@ type Draft struct {
 	asSent   texts             // originals of the texts that kindSpec.complete has rewritten
 	files    map[string]string // what faults call a text, by its label
 	secret   map[string]bool   // keys that must be sealed whatever the file says
-	replaced map[string]string // the file's items that drafted ones replace, for the diff
 	posted   object            // the body of SetBackpressure, or nil
 	faults   config.Faults     // of the files that were left out
 
@@ -64,7 +63,7 @@ type Item struct {
 
 // Plan validates what edit drafts against l. It changes nothing.
 func (l *Layer) Plan(edit func(*Draft) error) (*Plan, error) {
-	d := &Draft{l: l, texts: texts{}, asSent: texts{}, files: map[string]string{}, secret: map[string]bool{}, replaced: map[string]string{}}
+	d := &Draft{l: l, texts: texts{}, asSent: texts{}, files: map[string]string{}, secret: map[string]bool{}}
 	if err := edit(d); err != nil {
 		return nil, err
 	}
@@ -114,6 +113,7 @@ func (d *Draft) plan() (p *Plan, err error) {
 			return nil, fault(key, err.Error())
 		}
 	}
+	p.Diff = append(p.Diff, l.activeDiff(l.changesTo(p.Values), l.Conf, p.Next.Conf)...)
 	d.planCustomers(p)
 	d.planEntries(p, d.blocks)
 	d.planEntries(p, d.annotations)
@@ -131,7 +131,7 @@ func (d *Draft) errorsAsSent() error {
 	return err
 }
 
-// planEntry adds a drafted key to p's items and, if it changes, to p's values and diff.
+// planEntry adds a drafted key to p's items and, if it changes, to p's values.
 func (d *Draft) planEntry(p *Plan, key string) error {
 	value, err := d.value(key)
 	if err != nil {
@@ -158,7 +158,6 @@ func (d *Draft) planEntry(p *Plan, key string) error {
 	p.Items = append(p.Items, item)
 	if value != old {
 		p.Values[key] = value
-		p.Diff = append(p.Diff, l.diff(key, cmp.Or(old, d.replaced[key]), value)...)
 	}
 	return nil
 }

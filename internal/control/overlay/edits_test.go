@@ -29,7 +29,7 @@ func TestBatch(t *testing.T) {
 	a.refuses(apply(Batch{Policies: []File{parent, parent}}), "also in p.yaml")
 	p := a.do(apply(Batch{Policies: []File{child, parent}, Prune: true, Backpressure: []byte(`{"load_threshold":0.5}`),
 		Switches: map[string]json.RawMessage{"s": []byte(`{"state":"off"}`)}}))
-	equal(t, p.Diff, "[{backpressure.load_threshold <nil> 0.5} {policies.c.parent <nil> p} {policies.old.limit 1 <nil>} {policies.p.limit <nil> 2} {switches.s.state <nil> off}]")
+	equal(t, p.Diff, "[{backpressure.load_threshold 0.8 0.5} {policies.c.parent <nil> p} {policies.old.limit 1 <nil>} {policies.p.limit <nil> 2} {switches.s.state on off} {backpressure.enabled false true}]")
 	settings, _ := a.Settings()
 	for _, value := range []string{"backpressure.load_threshold 0.5", "policies[1].limit 2", "switches[0].state off"} {
 		contains(t, settings, value+" store, change 2 by ops")

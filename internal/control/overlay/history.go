@@ -32,12 +32,8 @@ type Change struct {
 
 func (l *Layer) describe(c *control.Commit) Change {
 	out := Change{ID: c.Revision, Time: c.Time, Who: c.Author, From: c.From, Node: c.Node, Action: c.Action, Result: "done", Detail: c.Detail, Note: c.Note}
-	for _, ch := range c.Changes {
-		if known(ch.Key) {
-			out.Diff = append(out.Diff, l.diff(ch.Key, ch.Old, ch.New)...)
-		}
-	}
-	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
+	out.Diff = l.diffOfCommit(c)
+	out.Diff = append(out.Diff, l.customersDiff(c.Changes)...)
 	l.describeBlocks(&out, c.Changes)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
 		out.Detail = label(c.Changes[0].Key)

@@ -5,7 +5,7 @@ import { act, undo } from './dialog.js';
 import { diffTable } from './diff.js';
 import { name, nothing, t } from './el.js';
 import { when } from './format.js';
-import { useState } from './lib/hooks.js';
+import { useRef, useState } from './lib/hooks.js';
 import { loaded, useChoice } from './parts.js';
 
 const PAGE = 20;
@@ -19,9 +19,14 @@ export const useChanges = (only = 'all', limit = PAGE) => useData('changes', `on
 export function Changes() {
   const [only, choice] = useChoice('Kind', KINDS);
   const [limit, setLimit] = useState(PAGE);
-  const content = loaded(useChanges(only, limit), changes => [
+  const reading = useChanges(only, limit);
+
+  // The shorter list stays while the longer one loads, or the page would scroll to the top.
+  const shown = useRef({ only, limit, reading });
+  if (reading.value || reading.error || shown.current.only !== only) shown.current = { only, limit, reading };
+  const content = loaded(shown.current.reading, changes => [
     list(changes, true),
-    changes.length === limit && t('button', { onClick: () => setLimit(limit * 3) }, 'Show older changes'),
+    changes.length === shown.current.limit && t('button', { onClick: () => setLimit(limit * 3) }, 'Show older changes'),
   ]);
   return t('div.inner.reading', t('h1', 'Changes'), t('div.tools', choice), content);
 }

@@ -12,6 +12,7 @@ const BLOCK = /^blocks\.\w+$/;
 /** @type {(path: string, value: unknown) => string} */
 const show = (path, value) => {
   if (value == null) return 'unset';
+  if (value === '') return 'none';
   if (value === -1 && path.endsWith('.limit')) return 'unlimited';
   if (typeof value === 'number') return value.toLocaleString('en', { maximumFractionDigits: 20 });
   if (typeof value !== 'string') return JSON.stringify(value);

@@ -155,7 +155,8 @@ func addBillRows(w *table, bill api.CustomerBill) {
 	}
 	for _, in := range bill.Invoices {
 		for _, line := range in.Lines {
-			w.row(line.Name, strings.TrimSpace(fmt.Sprint(line.Quantity, " ", line.Unit)), fmt.Sprint(line.Amount, " ", in.Currency))
+			quantity := strings.TrimSpace(fmt.Sprint(line.Quantity, " ", invoice.Noun(line.Quantity, line.Unit)))
+			w.row(line.Name, quantity, fmt.Sprint(line.Amount, " ", in.Currency))
 		}
 		w.row("total so far", "", fmt.Sprint(in.Total, " ", in.Currency))
 	}

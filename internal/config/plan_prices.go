@@ -32,7 +32,7 @@ func (c *Config) AllPrices() []Price {
 	}
 	var all []Price
 	for _, plan := range c.Plans {
-		all = append(all, plan.feeAsPrice())
+		all = append(all, plan.FeeAsPrice())
 		for _, p := range plan.Prices {
 			p.Plan = plan.Name
 			p.WholeAllowance = plan.WholeAllowance
@@ -43,7 +43,8 @@ func (c *Config) AllPrices() []Price {
 	return append(all, c.Prices...)
 }
 
-func (p *Plan) feeAsPrice() Price {
+// FeeAsPrice returns the plan's fee as a price for its days.
+func (p *Plan) FeeAsPrice() Price {
 	price := Price{Name: p.Name + " plan", Plan: p.Name, Measure: FeeMeasure}
 	if p.Fee == nil {
 		return price
@@ -91,7 +92,7 @@ func (k *checker) checkFee(path string, plan *Plan) {
 		k.checkDay(path+".until", o.Until)
 	}
 	if !k.faultyBelow(path) {
-		k.checkPriceOverrides(path, plan.feeAsPrice().Overrides)
+		k.checkPriceOverrides(path, plan.FeeAsPrice().Overrides)
 	}
 }
 

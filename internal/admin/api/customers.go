@@ -75,7 +75,18 @@ type CustomersQuery struct {
 	Search    string `query:"search" doc:"Return only customers whose name contains this text, ignoring case."`
 	Plan      string `query:"plan" doc:"Return only customers on this plan."`
 	Suspended bool   `query:"suspended" doc:"Return only suspended customers."`
+	Sort      string `query:"sort" default:"name" enum:"name,match" doc:"The sort order. 'match' returns one page of the best matches for the search: the exact name, then names that begin with the text, shorter names first."`
 	Paging
+}
+
+// ByMatch reports whether the best matches come first.
+func (q CustomersQuery) ByMatch() bool { return q.Sort == "match" }
+
+func (q *CustomersQuery) validate(*Call) error {
+	if q.ByMatch() && q.After != "" {
+		return BadRequest("Results sorted by match have only one page. Omit the `after` parameter, or sort by name.")
+	}
+	return nil
 }
 
 // CustomerPath names a customer.

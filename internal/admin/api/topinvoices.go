@@ -28,7 +28,7 @@ type TopInvoices struct {
 	Totals   map[string]string `json:"totals" doc:"The sum of all invoices in each currency, as decimal strings."`
 	Count    int               `json:"count" doc:"The total number of invoices for the month."`
 	Matches  int               `json:"matches" doc:"The number of invoices that match the search."`
-	Invoices []invoice.Invoice `json:"invoices" doc:"The largest invoices that match the search."`
+	Invoices []invoice.Invoice `json:"invoices" doc:"The largest invoices that match the search. A customer with exactly that name comes first."`
 	Unpriced int64             `json:"unpriced_requests" doc:"The number of requests that are not on any invoice."`
 	Notices  []invoice.Notice  `json:"notices,omitempty" doc:"Notices to review before you send the invoices. Unlike gaps, they don't mean that usage is missing."`
 	report.Coverage

@@ -98,3 +98,16 @@ func TestOnlyAnExactIDNamesAKey(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAVeryWideBlockGetsAWarning(t *testing.T) {
+	for text, want := range map[string]string{
+		"ip=0.0.0.0/0": "every IPv4 address", "ip=::/0": "every IPv6 address", "ip=128.0.0.0/1": "1/2 of all IPv4",
+		"path=/*": "every path", "ip=10.0.0.0/8": "", "ip=192.0.2.1": "", "path=/admin/*": "", "user=0.0.0.0/0": "",
+	} {
+		dimension, value, _ := strings.Cut(text, "=")
+		got := breadthWarning(&blocklist.Block{Dimension: dimension, Value: value})
+		if !strings.Contains(got, want) || (want == "" && got != "") {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}

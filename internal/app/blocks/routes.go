@@ -73,6 +73,9 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 	if err != nil {
 		return blocklist.View{}, err
 	}
+	if warning := breadthWarning(block); warning != "" {
+		c.Write.Warn(warning)
+	}
 	b.warnIfUnmatched(c.Write, rules, block, x.Body.Value)
 	return *block.View(rules), nil
 }
@@ -104,6 +107,27 @@ func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request
 	}
 	values[blocklist.Prefix+block.ID()] = block.Encode()
 	return values, nil
+}
+
+// widestNetwork is the prefix length of the largest range that one organization has. A shorter prefix is probably a mistake.
+const widestNetwork = 8
+
+// breadthWarning returns a warning if a block shuts out all clients, or a large part of the internet.
+func breadthWarning(block *blocklist.Block) string {
+	p, isRange := block.Range()
+	family := "IPv6"
+	if p.Addr().Is4() {
+		family = "IPv4"
+	}
+	switch {
+	case isRange && p.Bits() == 0:
+		return "this range covers every " + family + " address, so all " + family + " clients get 403"
+	case isRange && p.Bits() < widestNetwork:
+		return fmt.Sprintf("this range covers 1/%d of all %s addresses, so many unrelated clients may get 403", 1<<p.Bits(), family)
+	case block.Dimension == "path" && block.Value == "/*":
+		return "this pattern matches every path, so all requests get 403"
+	}
+	return ""
 }
 
 // warnIfUnmatched says when a block names something that no request is likely to have. text is the value as it was written.

@@ -146,6 +146,9 @@ func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.Cu
 		}
 	}
 	slices.SortFunc(found, func(a, b *customer.Customer) int { return strings.Compare(a.Name, b.Name) })
+	if q.ByMatch() {
+		found = bestMatches(found, q.Search, q.Size())
+	}
 	if len(found) > q.Size() {
 		found = found[:q.Size()]
 		page.Next = found[len(found)-1].Name
@@ -155,6 +158,26 @@ func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.Cu
 		page.Customers = append(page.Customers, r.customerView(one, time.Now()))
 	}
 	return page, nil
+}
+
+// bestMatches returns the customers whose names are closest to a search, which they all contain. Ties keep their order.
+func bestMatches(found []*customer.Customer, search string, most int) []*customer.Customer {
+	var exact, beginning, others []*customer.Customer
+	lower := strings.ToLower(search)
+	for _, c := range found {
+		switch {
+		case c.Name == search:
+			exact = append(exact, c)
+		case strings.HasPrefix(strings.ToLower(c.Name), lower):
+			beginning = append(beginning, c)
+		default:
+			others = append(others, c)
+		}
+	}
+	byLength := func(a, b *customer.Customer) int { return len(a.Name) - len(b.Name) }
+	slices.SortStableFunc(beginning, byLength)
+	slices.SortStableFunc(others, byLength)
+	return slices.Concat(exact, beginning, others)[:min(most, len(found))]
 }
 
 // allIDs yields the ids of the store's keys and the file's, in order and each once.
@@ -253,6 +276,9 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Keys = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
 	view.Left = r.limits(found)
+	for i := range view.Left {
+		view.Left[i].Until = r.InZone(view.Left[i].Until)
+	}
 	view.Refusals = r.from.Refusals(c.Context(), p.Name)
 	r.credit.Describe(c.Context(), state, found, &view)
 	view.Bill = r.bill(c.Context(), p.Name, now)

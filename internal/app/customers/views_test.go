@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weir/internal/admin/api"
+	"weir/internal/customer"
 )
 
 func TestListOfCustomers(t *testing.T) {
@@ -79,4 +80,18 @@ func TestCustomerIsShownWithoutItsBill(t *testing.T) {
 		t.Errorf("the bill is %+v", got.Bill)
 	}
 	f.refuses("GET "+customersPath+"/nobody", "", 404, "no customer")
+}
+
+func TestMatchesAreRankedBeforeTheyAreCut(t *testing.T) {
+	var found []*customer.Customer
+	for _, name := range []string{"A-17", "a-17", "a-1700", "a-171", "ba-17", "bba-17"} {
+		found = append(found, &customer.Customer{Name: name})
+	}
+	var got []string
+	for _, c := range bestMatches(found, "a-17", 5) {
+		got = append(got, c.Name)
+	}
+	if want := []string{"a-17", "A-17", "a-171", "a-1700", "ba-17"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

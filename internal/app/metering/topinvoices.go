@@ -2,6 +2,8 @@ package metering
 
 import (
 	"cmp"
+	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -38,13 +40,17 @@ func largestInvoices(s *invoice.Statement, search string, limit int) api.TopInvo
 	}
 	type match struct {
 		*invoice.Invoice
-		size float64
+		size float64 // the total, or infinity for the payer whose whole name was searched for
 	}
 	var matches []match
 	search = strings.ToLower(search)
+	isSearched := func(name string) bool { return strings.EqualFold(name, search) }
 	for i := range s.Invoices {
 		if in := &s.Invoices[i]; mentions(in, search) {
 			size, _ := strconv.ParseFloat(in.Total, 64) // a total is always a decimal
+			if search != "" && slices.ContainsFunc(slices.Collect(maps.Values(in.Payer)), isSearched) {
+				size = math.Inf(1)
+			}
 			matches = append(matches, match{in, size})
 		}
 	}

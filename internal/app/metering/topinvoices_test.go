@@ -29,3 +29,13 @@ func TestLargestInvoices(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSearchedCustomerIsNotCutOff(t *testing.T) {
+	s := &invoice.Statement{Invoices: []invoice.Invoice{
+		{Payer: map[string]string{"customer": "acme-2"}, Total: "10.00"},
+		{Payer: map[string]string{"customer": "Acme"}, Total: "9.00"},
+	}}
+	if got := largestInvoices(s, "acme", 1).Invoices[0].Payer["customer"]; got != "Acme" {
+		t.Errorf("a search for acme lists %s first", got)
+	}
+}

@@ -22,7 +22,7 @@ import (
 var pageSource string
 
 var page = sync.OnceValue(func() *template.Template {
-	functions := template.FuncMap{"period": period, "grouped": grouped, "caption": caption, "inOrder": inOrder}
+	functions := template.FuncMap{"period": period, "grouped": grouped, "caption": caption, "inOrder": inOrder, "noun": Noun}
 	return template.Must(template.New("invoice").Funcs(functions).Parse(pageSource))
 })
 
@@ -77,4 +77,28 @@ func grouped(n int64) string {
 		return strconv.FormatInt(n, 10)
 	}
 	return printable.Grouped(n, "\u202f")
+}
+
+// Noun returns a plural unit, such as "units" or "bytes_out", in the form that follows a quantity.
+func Noun(quantity int64, unit string) string {
+	if quantity != 1 && quantity != -1 {
+		return unit
+	}
+	if len(unit) <= len("ms") { // an abbreviation
+		return unit
+	}
+	if direction, ok := strings.CutPrefix(unit, "bytes_"); ok {
+		return "byte_" + direction
+	}
+	for _, ending := range pluralEndings {
+		if stem, ok := strings.CutSuffix(unit, ending.plural); ok {
+			return stem + ending.singular
+		}
+	}
+	return unit
+}
+
+// pluralEndings are the endings of regular English plurals. The first match applies.
+var pluralEndings = []struct{ plural, singular string }{
+	{"sses", "ss"}, {"ches", "ch"}, {"shes", "sh"}, {"xes", "x"}, {"ries", "ry"}, {"ss", "ss"}, {"s", ""},
 }

@@ -41,3 +41,17 @@ func TestPage(t *testing.T) {
 	s.Closing = &Closing{At: s.To, Note: "private", Prices: []config.Price{{When: `tenant == "other"`}}}
 	check([]string{"Invoice 2026-12-000001", "2027-01-01"}, []string{"Draft", "is a draft", "private"})
 }
+
+func TestOneOfAUnitIsSingular(t *testing.T) {
+	for plural, want := range map[string]string{
+		"units": "unit", "days": "day", "successes": "success", "bytes_out": "byte_out", "queries": "query",
+		"searches": "search", "GB": "GB", "ms": "ms", "": "",
+	} {
+		if got := Noun(1, plural); got != want {
+			t.Errorf("one of %q: got %q, want %q", plural, got, want)
+		}
+		if got := Noun(2, plural); got != plural {
+			t.Errorf("two of %q: got %q", plural, got)
+		}
+	}
+}

@@ -33,7 +33,7 @@ interface Responses {
   listeners: { listeners: Listener[]; certificates: Certificate[] };
   metrics: { policies: { policy: string; rate_1m?: Rate | null }[] };
   penalties: { penalties: Penalty[]; total: number };
-  plans: { plans: Plan[] };
+  plans: { plans: Plan[]; currencies?: Record<string, string> };
   policies: Policy[];
   pools: Pool[];
   refusals: Refusals;
@@ -313,7 +313,8 @@ interface CustomerSummary {
   name: string;
   plan: string;
   suspended: boolean;
-  limits?: Record<string, { limit: number }>;
+  limits?: Record<string, { limit: number; burst?: number; until?: string }>;
+  next?: { from: string; plan: string };
   since?: string;
   source: string;
   warnings?: string[];
@@ -342,6 +343,7 @@ type APIKey = {
   name?: string;
   scopes?: string[];
   state: string;
+  created?: string;
   expires?: string;
   last_used?: string;
   replaced_by?: string;
@@ -366,6 +368,8 @@ type Plan = {
   name: string;
   customers: number;
   fee?: { amount: string; currency: string };
+  next_fee?: { from: string; amount: string };
+  currencies?: Record<string, string>;
   prices?: Price[];
   limits?: Record<string, number>;
   routes?: string[];

@@ -112,7 +112,7 @@ runCases('daily work', start, {
     await press('.left li', 'monthly', 'Top up');
     await page.fill('[name=units]', '7');
     await confirm(/unitsunset7/);
-    await see('.left li', /7 left.*includes 7 from top-ups/);
+    await see('.left li', /7 left.*30 per month.*Top-ups add 7/);
     await inspect('top-up');
   }),
 
@@ -178,6 +178,7 @@ runCases('daily work', start, {
     await click('dialog .do');
     await see('dialog [role=alert]', 'ops changed this while you were editing');
     assert.equal(await stored(), 77);
+    await click('dialog button', 'Keep my value');
     await confirm(/7740/);
     await theirs(88);
     await click('.notice button', 'Undo');

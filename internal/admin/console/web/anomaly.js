@@ -4,7 +4,7 @@ import { useData, useItem } from './api.js';
 import { act } from './dialog.js';
 import { href, name, nothing, path, t, table } from './el.js';
 import { dateTime, ms, num, sentence, span, when } from './format.js';
-import { block, customerOf, partsOf } from './keyactions.js';
+import { blockPart, customerOf, partsOf } from './keyactions.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useFocus } from './parts.js';
@@ -61,7 +61,7 @@ export function Anomaly({ id }) {
 function Detail({ anomaly: a }) {
   const [chosen, choose] = useState(0);
   const by = useData('config').value?.usage.by ?? [];
-  const [client] = partsOf(by, a.tenant ?? '');
+  const blocking = blockPart(partsOf(by, a.tenant ?? ''));
   const customer = customerOf(by, a.tenant);
   const shown = Math.min(chosen, a.findings.length - 1);
   const finding = a.findings[shown];
@@ -89,7 +89,7 @@ function Detail({ anomaly: a }) {
     t(
       'div.title',
       t('h1', { ref: useFocus(true), tabIndex: -1 }, title(a), status(a)),
-      client && act(block(client[0], client[1]), ''),
+      blocking && act(blocking, ''),
       act(mark(a), ''),
     ),
     t(

@@ -36,7 +36,7 @@ const TIMEOUTS = { status: 8, invoice: 600 };
 /** Responses that are kept after their page was left. */
 const KEPT = 50;
 
-/** @template T @typedef {{value?: T, error?: string, path?: string}} Reading */
+/** @template T @typedef {{value?: T, error?: string, path?: string, at?: number, every?: number}} Reading */
 /** @typedef {Error & {status?: number, type?: string, change?: Change}} Failure */
 /**
  * @typedef {Reading<any> & {path: string, every: number, due: number, readers: number, pending?: Promise<unknown>}}
@@ -46,8 +46,19 @@ const KEPT = 50;
 /** @type {Map<string, Source>} */
 const sources = new Map();
 
-/** `at` is when the status last arrived, and `failures` counts the attempts since. */
-export const session = { at: 0, failures: 0, token: savedToken(), denied: false, paused: false, onChange() {} };
+/**
+ * `at` is when the status last arrived, and `failures` counts the attempts since. `forbidden` says why a valid token
+ * can't use the console.
+ */
+export const session = {
+  at: 0,
+  failures: 0,
+  token: savedToken(),
+  denied: false,
+  forbidden: '',
+  paused: false,
+  onChange() {},
+};
 
 /**
  * Returns a response with a good status, or throws a Failure.
@@ -67,13 +78,16 @@ const request = async (method, path, body) => {
   }).catch(() => {
     throw new Error('The gateway is not responding.');
   });
-  if (response.status === 401 && token === session.token) {
-    session.denied = true;
-    saveToken('');
-  }
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   const message = problem.message ?? problem.detail ?? `The request failed with status ${response.status}.`;
+  // Every role that can use the console may read the status.
+  const isForbidden = response.status === 403 && path === 'status' && !!token;
+  if ((response.status === 401 || isForbidden) && token === session.token) {
+    session.denied = true;
+    session.forbidden = isForbidden ? message : '';
+    saveToken('');
+  }
   throw Object.assign(new Error(message), {
     status: response.status,
     type: problem.type,
@@ -113,7 +127,7 @@ async function load(source) {
   const pending = call('GET', source.path);
   source.pending = pending;
   const reading = await pending.then(
-    value => ({ value, error: '' }),
+    value => ({ value, error: '', at: Date.now() }),
     e => ({ error: e.message }),
   );
   if (source.pending !== pending) return; // a newer call has replaced this one
@@ -144,6 +158,13 @@ export function refresh() {
   poll();
 }
 
+/** Reads a page's data again when it is opened, including the data that the navigation shares with it. */
+export function reopen() {
+  if (session.paused) return;
+  for (const source of sources.values()) source.due = 0;
+  poll();
+}
+
 /** @param {string} token */
 export function login(token) {
   saveToken(token);
@@ -167,8 +188,7 @@ const useSource = (path, every = 5) => {
   if (source) sources.set(source.path, source);
   useLayoutEffect(() => {
     if (!source) return;
-    // A page that is opened again gets news, unless it was left a moment ago.
-    if (!source.readers && every > 5 && every <= 60) source.due -= (every - 5) * 1000;
+    if (!source.readers && !session.paused) source.due = 0;
     source.readers++;
     poll();
     return () => {
@@ -190,3 +210,20 @@ export const useItem = (name, id) => useSource(id === null ? null : `${name}/${e
 
 /** Only hides buttons: the gateway decides in any case. */
 export const useAdmin = () => useData('whoami').value?.role === 'admin';
+
+/** Returns usage.timezone, which decides the dates of customers, API keys and invoices. */
+export const useZone = () => useData('config').value?.usage.timezone;
+
+/**
+ * Returns a function that finds the currency of a quota that charges money. Without a plan, it finds one only if all
+ * plans agree.
+ * @type {() => (policy: string, plan?: string) => string | undefined}
+ */
+export const useCurrencies = () => {
+  const { plans = [], currencies } = useData('plans').value ?? {};
+  return (policy, plan) => {
+    const all = [{ name: '', currencies }, ...plans].filter(p => plan === undefined || p.name === plan);
+    const found = new Set(all.map(p => p.currencies?.[policy]).filter(id => typeof id === 'string'));
+    return found.size === 1 ? [...found][0] : undefined;
+  };
+};

@@ -1,8 +1,8 @@
 // What a customer is billed for, by day. The numbers are the trace of its invoice, so the two agree.
 
-import { useData } from './api.js';
+import { useData, useZone } from './api.js';
 import { nothing, t } from './el.js';
-import { dayAfter, monthName, num, shortDay, today } from './format.js';
+import { dayAfter, exact, monthName, shortDay, today } from './format.js';
 import { h } from './lib/preact.js';
 import { loaded } from './parts.js';
 import { Strips } from './strips.js';
@@ -12,7 +12,7 @@ const isMetered = line => line.measure !== 'days' && !line.late;
 
 /** @param {{customer: CustomerDetails}} props */
 export function Billed({ customer: { name: id, bill } }) {
-  const zone = useData('config').value?.usage.timezone;
+  const zone = useZone();
   const metered = bill.invoices.some(invoice => invoice.lines.some(isMetered));
   const query = new URLSearchParams({ month: bill.month, 'where.customer': id, by: 'day' });
   const reading = useData('invoice', metered ? `${query}` : null);
@@ -27,7 +27,7 @@ export function Billed({ customer: { name: id, bill } }) {
     const signals = [...prices].map(([label, ofPrice]) => {
       const parts = ofPrice.flatMap(line => line.trace ?? []);
       const values = days.map(d => (d > today(zone) ? null : sum(parts.filter(part => part.start.startsWith(d)))));
-      return { label, kind: 'served', values, overall: sum(parts), format: num };
+      return { label, kind: 'served', values, overall: sum(parts), format: exact };
     });
     return h(Strips, {
       signals,

@@ -22,7 +22,7 @@ export function Keys({ policy }) {
     const key = t(customer ? 'a.grow' : 'span.grow', { href: customer && href('customers', customer) }, keyName(k.key));
     const actions = (refused(k) > 0 || k.remaining === 0) && [
       h(ExplainLink, { policy, value: k.key }),
-      resettable && k.key && act(reset(k.key, spending(k), policy.window === 'never' ? policy.name : undefined)),
+      resettable && k.key && act(reset(k.key, spending(k), policy)),
       h(KeyActions, { policy, value: k.key }),
     ];
     return t(

@@ -1,20 +1,23 @@
 // One customer: its plan, what it has left, what it used and owes, and its API keys.
 
-import { useData, useItem } from './api.js';
+import { useData, useItem, useZone } from './api.js';
 import { Billed } from './billed.js';
 import { unblock } from './blocks.js';
 import {
+  baseLimit,
+  cancelPlanChange,
   changePlan,
   createKey,
   endOwnLimit,
   raiseLimit,
   revokeKey,
   rotateKey,
+  scheduled,
   suspendOrResume,
 } from './customeractions.js';
 import { act } from './dialog.js';
 import { href, name, nothing, t, table } from './el.js';
-import { age, allowance, count, day, num, percent, sentence, span, when, worth } from './format.js';
+import { age, allowance, count, day, exact, num, percent, sentence, span, when, worth, zoned } from './format.js';
 import { elapsed, gauge } from './gauge.js';
 import { MONTH, UsageChart, usePeriod } from './history.js';
 import { Bill } from './invoice.js';
@@ -33,6 +36,7 @@ const SET_BY = {
 
 /** @param {{id: string}} props */
 export function Customer({ id }) {
+  const zone = useZone();
   const page = loaded(useItem('customers', id), customer => [
     h(Head, { customer }),
     t(
@@ -41,9 +45,9 @@ export function Customer({ id }) {
       h(Bill, { customer }),
       h(Billed, { customer }),
       h(Used, { id }),
-      topUps(customer),
+      topUps(customer, zone),
       t('section.all', t('h2', 'Latest refusals'), refusalList(customer.refusals, 'No refusals in the last 14 days.')),
-      t('section.all', heading('API keys', act(createKey(customer))), apiKeys(customer)),
+      t('section.all', heading('API keys', act(createKey(customer, zone))), apiKeys(customer, zone)),
     ),
   ]);
   return t('div.inner.customer', t('a.link', { href: '#/customers' }, 'All customers'), page);
@@ -51,6 +55,7 @@ export function Customer({ id }) {
 
 /** @param {{customer: CustomerDetails}} props */
 function Head({ customer: c }) {
+  const zone = useZone();
   const plans = (useData('config').value?.plans ?? []).map(p => p.name);
   const block = useData('blocks').value?.find(b => b.dimension === 'customer' && b.value === c.name);
   const former = c.history.slice(0, -1).findLast(period => period.plan);
@@ -66,7 +71,7 @@ function Head({ customer: c }) {
       'div.title',
       title,
       block && act(unblock(block), ''),
-      c.source !== 'file' && [act(changePlan(c, plans), ''), act(suspendOrResume(c), '')],
+      c.source !== 'file' && [act(changePlan(c, plans, zone), ''), act(suspendOrResume(c), '')],
     ),
     t(
       'p.lead',
@@ -76,13 +81,19 @@ function Head({ customer: c }) {
       c.suspended ? '. All requests are refused with 403.' : '.',
       c.source === 'file' && ' To change this customer’s plan or limits, edit the configuration file.',
     ),
+    c.next &&
+      t(
+        'p.scheduled',
+        `The plan is scheduled to ${scheduled(c.next, zone)}. `,
+        c.source !== 'file' && act(cancelPlanChange(c)),
+      ),
     c.warnings?.map(warning => t('p.limited', sentence(warning))),
   ];
 }
 
 /** @param {{customer: CustomerDetails}} props */
 function Limits({ customer: c }) {
-  const zone = useData('config').value?.usage.timezone;
+  const zone = useZone();
   const quotas = useData('forecast', `key=${encodeURIComponent(c.name)}`).value?.quotas;
   const isQuota = (/** @type {Left} */ l) => +(l.window === 'never' || elapsed(l.window, 0) !== undefined);
   const rows = c.left
@@ -105,7 +116,7 @@ function Limits({ customer: c }) {
           changeable && [l.from === 'customer' && act(endOwnLimit(c, l.policy)), act(raiseLimit(c, l, zone))],
         ),
         used !== false && gauge({ used, full: l.remaining === 0, mark: elapsed(l.window, l.reset_after_ms) }),
-        t('p.why', terms(l), ' ', !!isQuota(l) && outlook(l, forecast)),
+        t('p.why', terms(l, zone), ' ', !!isQuota(l) && outlook(l, forecast)),
         !!l.overdrawn &&
           t('p.limited', `The next top-up will be reduced by ${worth(l.overdrawn, l.currency)} to pay off a debt.`),
       );
@@ -113,13 +124,13 @@ function Limits({ customer: c }) {
   return rows.length ? t('ul.keys.left', rows) : nothing('No policies have per-customer limits.');
 }
 
-/** @param {Left} l */
-const terms = l => [
+/** @type {(l: Left, zone?: string) => import('./el.js').Child} */
+const terms = (l, zone) => [
   sentence(
-    `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''} (${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''})`,
+    `${allowance(l, baseLimit(l), exact)}${l.per ? ` for each ${l.per.join(' and ')}` : ''} (${SET_BY[l.from]}${l.until ? ` until ${zoned(l.until, zone)}` : ''})`,
   ),
   l.burst !== l.limit && ` The burst is ${worth(l.burst, l.currency)}.`,
-  !!l.topped_up && ` This includes ${worth(l.topped_up, l.currency)} from top-ups.`,
+  !!l.topped_up && ` Top-ups add ${worth(l.topped_up, l.currency)}.`,
   l.scope === 'local' && ' Each gateway counts separately.',
 ];
 
@@ -180,8 +191,8 @@ function Refusals({ id }) {
   });
 }
 
-/** @param {CustomerDetails} customer */
-function apiKeys({ keys, key_count: total }) {
+/** @param {CustomerDetails} customer @param {string} [zone] */
+function apiKeys({ keys, key_count: total }, zone) {
   if (!total) return nothing('No API keys.');
   const working = keys.filter(k => k.state === 'active').length;
   const heads = [
@@ -200,17 +211,17 @@ function apiKeys({ keys, key_count: total }) {
       t('td', name(k.name ?? '')),
       t('td.rare', name(k.scopes?.join(' ') ?? '')),
       t(
-        'td',
+        'td.wraps',
         k.state,
-        k.state === 'active' && k.expires && [' until ', k.replaced_by ? when(k.expires, false) : day(k.expires)],
+        k.state === 'active' && k.expires && ` until ${zoned(k.expires, zone)}`,
         k.replaced_by && ' (rotated)',
       ),
       t('td.rare', k.last_used ? `${age(k.last_used)} ago` : 'never'),
       t(
         'td.num',
         k.state === 'active' && [
-          !k.replaced_by && k.source !== 'file' && act(rotateKey(k)),
-          act(revokeKey(k, working === 1)),
+          !k.replaced_by && k.source !== 'file' && act(rotateKey(k, zone)),
+          act(revokeKey(k, working === 1, zone)),
         ],
       ),
     ),

@@ -1,13 +1,22 @@
 // What an admin can do to a customer and its API keys.
 
+import { amountField, toText, toUnits } from './amounts.js';
+import { call } from './api.js';
 import { path } from './el.js';
-import { allowance, dayAfter, today, unitHint } from './format.js';
+import { age, allowance, day, dayAfter, exact, seconds, today, zoned } from './format.js';
 import { untilField } from './keyactions.js';
 
 /** @import { Action, Field, Request } from './dialog.js' */
 
 /** @type {(c: CustomerSummary, change: object) => Request} */
 const patch = (c, change) => ['PATCH', path`customers/${c.name}`, change];
+
+/** @type {(c: CustomerSummary) => Promise<CustomerSummary>} */
+const latest = async c => {
+  // Unlike the customer's own page, the list doesn't price an invoice.
+  const { customers } = await call('GET', path`customers?search=${c.name}&sort=match&limit=1`);
+  return customers[0]?.name === c.name ? customers[0] : c;
+};
 
 /** @type {(plans: string[], value?: string) => Field} */
 const planField = (plans, value = '') => ({
@@ -27,14 +36,35 @@ export const createCustomer = plans => ({
   done: 'Customer added.',
 });
 
-/** @type {(c: CustomerSummary, plans: string[]) => Action} */
-export const changePlan = (c, plans) => ({
+/** @type {(next: NonNullable<CustomerSummary['next']>, zone?: string) => string} */
+export const scheduled = (next, zone) => `change to ${next.plan || 'no plan'} on ${zoned(next.from, zone)}`;
+
+/** @type {(c: CustomerSummary, plans: string[], zone?: string) => Action} */
+export const changePlan = (c, plans, zone) => ({
   label: 'Change plan',
   title: `Change the plan for ${c.name}`,
-  stake: 'The new limits apply immediately, and usage is not reset. Today is billed at the higher of the two fees.',
-  fields: [planField([...new Set([...plans, c.plan])].filter(Boolean), c.plan)],
-  request: ({ plan }) => patch(c, { plan }),
-  done: `Plan changed for ${c.name}.`,
+  stake: ({ from }) => [
+    from
+      ? `The new limits apply from the start of that day (${zone}), and usage is not reset.`
+      : 'The new limits apply immediately, and usage is not reset. Today is billed at the higher of the two fees.',
+    c.next && ` Choosing another plan replaces the scheduled ${scheduled(c.next, zone)}.`,
+  ],
+  fields: [
+    planField([...new Set([...plans, c.plan])].filter(Boolean), c.plan),
+    { name: 'from', label: 'Starts', type: 'date', hint: 'Leave blank to change the plan now.' },
+  ],
+  read: async () => ({ plan: (await latest(c)).plan }),
+  request: (_, { plan, from }) => patch(c, { plan, from }),
+  done: ({ from }) => `Plan ${from ? 'change scheduled' : 'changed'} for ${c.name}.`,
+});
+
+/** Setting the current plan again removes the scheduled one. @type {(c: CustomerSummary) => Action} */
+export const cancelPlanChange = c => ({
+  label: 'Cancel plan change',
+  title: `Cancel the scheduled plan change for ${c.name}`,
+  stake: `${c.name} will stay ${c.plan ? `on the ${c.plan} plan` : 'without a plan'}.`,
+  request: () => patch(c, { plan: c.plan }),
+  done: 'Plan change canceled.',
 });
 
 /** @type {(c: CustomerSummary) => Action} */
@@ -53,36 +83,59 @@ export const suspendOrResume = c => {
   return { label: 'Suspend', title: `Suspend ${c.name}`, stake, request, done: `${c.name} is suspended.` };
 };
 
+/** Returns a limit without its top-ups. @param {Left} l */
+export const baseLimit = l => l.limit - (l.topped_up ?? 0);
+
 /**
- * Proposes twice the limit: until the month ends for a monthly quota, and else for a week.
+ * Proposes twice the limit. A new custom limit lasts until the month ends for a monthly quota, and else for a week.
  * @type {(c: CustomerSummary, l: Left, zone?: string) => Action}
  */
 export const raiseLimit = (c, l, zone) => {
+  const { policy, currency } = l;
   const nextMonth = dayAfter(`${today(zone).slice(0, 8)}01`, 31).replace(/\d\d$/, '01');
   const soon = l.window === 'month' ? nextMonth : dayAfter(today(zone), 7);
-  const end = l.from === 'customer' && !l.until ? '' : soon; // a permanent own limit stays permanent
-  const twice = (/** @type {number} */ n) => (n > 0 ? 2 * n : '');
+  let own = c.limits?.[policy];
+  const current = () => ({
+    limit: own?.limit === -1 ? '' : toText(own?.limit, currency),
+    burst: toText(own?.burst, currency),
+    until: own?.until?.slice(0, 10) ?? '',
+  });
+  const { limit, burst, until } = current();
+  const twice = baseLimit(l) > 0 ? toText(2 * baseLimit(l), currency) : undefined;
   return {
     label: l.limit < 0 ? 'Set limit' : 'Raise limit',
-    title: `Set a custom ${l.policy} limit for ${c.name}`,
-    stake: `The current limit is ${allowance(l)}, and it applies again when the new limit expires. Top-ups are added to the new limit. Usage is not reset.`,
+    title: `Set a custom ${policy} limit for ${c.name}`,
+    stake: `The current limit is ${allowance(l, baseLimit(l), exact)}, and it applies again when the new limit expires. Top-ups are added to the new limit. Usage is not reset.`,
     fields: [
+      { ...amountField('limit', 'Limit', currency), value: limit, proposed: twice, required: true },
       {
-        name: 'limit',
-        label: 'Limit',
-        type: 'number',
-        value: twice(l.limit - (l.topped_up ?? 0)),
-        required: true,
-        hint: unitHint(l.currency),
+        ...amountField('burst', 'Burst', currency),
+        value: burst,
+        hint: 'Leave blank for the default.',
+        applies: () => l.burst !== l.limit || !!own?.burst,
       },
-      ...(l.burst === l.limit ? [] : [{ name: 'burst', label: 'Burst', type: 'number', value: twice(l.burst) }]),
-      ...(l.window === 'never' ? [] : [untilField(zone, end)]),
+      {
+        ...untilField(zone, until),
+        proposed: own || l.window === 'never' ? undefined : soon,
+        applies: () => l.window !== 'never',
+      },
     ],
-    request: ({ limit, burst, until }) =>
+    async read() {
+      own = (await latest(c)).limits?.[policy];
+      return current();
+    },
+    // The gateway replaces a custom limit as a whole, so untouched fields repeat what it has.
+    request: (values, changed) =>
       patch(c, {
-        limits: { [l.policy]: { limit: Number(limit), burst: Number(burst ?? 0), until: until || undefined } },
+        limits: {
+          [policy]: {
+            limit: toUnits(values.limit, currency),
+            burst: values.burst ? toUnits(values.burst, currency) : undefined,
+            until: changed.until ?? own?.until,
+          },
+        },
       }),
-    done: `${c.name} now has a custom limit for ${l.policy}.`,
+    done: `${c.name} now has a custom limit for ${policy}.`,
   };
 };
 
@@ -96,14 +149,14 @@ export const endOwnLimit = (c, policy) => ({
   done: `${c.name} now has the plan’s limit for ${policy}.`,
 });
 
-/** @type {(c: CustomerSummary) => Action} */
-export const createKey = c => ({
+/** @type {(c: CustomerSummary, zone?: string) => Action} */
+export const createKey = (c, zone) => ({
   label: 'Create API key',
   title: `Create an API key for ${c.name}`,
   stake: 'The key works immediately and is shown only once.',
   fields: [
     { name: 'name', label: 'Name (optional)' },
-    { name: 'expires', label: 'Expires', type: 'date', hint: 'Leave blank for no expiry.' },
+    { ...untilField(zone, ''), name: 'expires' },
     { name: 'scopes', label: 'Scopes (space-separated)' },
   ],
   request: ({ name, expires, scopes }) => [
@@ -114,39 +167,59 @@ export const createKey = c => ({
   done: `API key created for ${c.name}.`,
 });
 
-/** @type {(key: APIKey) => Action} */
-export const rotateKey = key => ({
-  label: 'Rotate',
-  title: `Rotate the API key ${key.name || key.id}`,
-  stake: 'This creates a replacement key with the same name, scopes and expiry. The new key is shown only once.',
-  fields: [
-    {
-      name: 'overlap',
-      label: 'Old key stops working',
-      value: '24h',
-      options: [
-        ['0', 'immediately'],
-        ['1h', 'in 1 hour'],
-        ['24h', 'in 1 day'],
-        ['7d', 'in 7 days'],
-        ['30d', 'in 30 days'],
-      ],
-    },
-  ],
-  diff: [
-    { path: `api-keys.${key.id}.state`, old: 'active', new: 'rotated' },
-    { path: 'api-keys.(new key).customer', old: null, new: key.customer },
-  ],
-  request: ({ overlap }) => ['POST', path`api-keys/${key.id}/rotate`, { overlap }],
-  final: ({ overlap }) => (overlap === '0' ? 'Requests that use the old key will be refused with 401.' : ''),
-  done: 'API key rotated.',
-});
+/** Keys can share a name, so the ID is always given. @param {APIKey} key */
+const keyTitle = key => (key.name ? `${key.name} (${key.id})` : key.id);
 
-/** @type {(key: APIKey, isLast: boolean) => Action} */
-export const revokeKey = (key, isLast) => ({
+const OVERLAPS = { '1h': 'in 1 hour', '24h': 'in 1 day', '7d': 'in 7 days', '30d': 'in 30 days' };
+
+/** @type {(key: APIKey, zone?: string) => Action} */
+export const rotateKey = (key, zone) => {
+  const expiry = key.expires ? Date.parse(key.expires) : Infinity;
+  const end = (/** @type {string} */ overlap) => Math.min(expiry, Date.now() + seconds(overlap) * 1000);
+  // A rotation never extends a key's life, so the overlaps that outlast the key are all the same choice.
+  const shorter = Object.entries(OVERLAPS).filter(([overlap]) => end(overlap) < expiry);
+  const longer = Object.keys(OVERLAPS).at(shorter.length);
+  const options = [['0', 'immediately'], ...shorter, ...(longer ? [[longer, 'when it expires']] : [])];
+  return {
+    label: 'Rotate',
+    title: `Rotate the API key ${keyTitle(key)}`,
+    stake: ({ overlap, expires }) => {
+      const newExpiry = expires ? `${day(expires)}, 00:00 ${zone}` : key.expires && zoned(expiry, zone);
+      return [
+        `The old key stops working ${overlap === '0' ? 'immediately' : `on ${zoned(end(overlap), zone)}`}. `,
+        `The new key has the same name and scopes, and ${newExpiry ? `expires on ${newExpiry}` : 'never expires'}. It is shown only once.`,
+      ];
+    },
+    fields: [
+      { name: 'overlap', label: 'Old key stops working', value: shorter.length ? '24h' : '1h', options },
+      {
+        name: 'expires',
+        label: 'New key expires',
+        type: 'date',
+        hint: 'Leave blank to keep the old key’s expiry.',
+        applies: () => !!key.expires,
+      },
+    ],
+    diff: [
+      { path: `api-keys.${key.id}.state`, old: 'active', new: 'rotated' },
+      { path: 'api-keys.(new key).customer', old: null, new: key.customer },
+    ],
+    request: ({ overlap }, { expires }) => ['POST', path`api-keys/${key.id}/rotate`, { overlap, expires }],
+    final: ({ overlap }) => (overlap === '0' ? 'Requests that use the old key will be refused with 401.' : ''),
+    done: 'API key rotated.',
+  };
+};
+
+/** @type {(key: APIKey, isLast: boolean, zone?: string) => Action} */
+export const revokeKey = (key, isLast, zone) => ({
   label: 'Revoke',
-  title: `Revoke the API key ${key.name || key.id}`,
-  stake: `Requests that use this key will be refused with 401.${isLast ? ` This is the last active key for ${key.customer}.` : ''}`,
+  title: `Revoke the API key ${keyTitle(key)}`,
+  stake: [
+    `This key belongs to ${key.customer}${key.created ? `, and was created on ${zoned(key.created, zone)}` : ''}. `,
+    key.last_used ? `It was last used ${age(key.last_used)} ago. ` : 'No use of it has been recorded. ',
+    'Requests that use it will be refused with 401.',
+    isLast && ' It is the customer’s last active key.',
+  ],
   request: () => ['POST', path`api-keys/${key.id}/revoke`],
   final: 'The client will need a new key. To pause access temporarily, suspend the customer instead.',
   done: 'API key revoked.',

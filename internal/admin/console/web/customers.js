@@ -1,12 +1,12 @@
 // The list of customers. The gateway searches and pages it.
 
-import { useData } from './api.js';
+import { useCurrencies, useData } from './api.js';
 import { Customer } from './customer.js';
 import { createCustomer } from './customeractions.js';
 import { act } from './dialog.js';
 import { href, name, nothing, t, table } from './el.js';
-import { amount, count, day } from './format.js';
-import { useRef, useState } from './lib/hooks.js';
+import { count, day, worth } from './format.js';
+import { useLayoutEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useChoice, useSearch, useSettled } from './parts.js';
 import { isSecret } from './search.js';
@@ -19,13 +19,21 @@ export const Customers = ({ item, query }) => (item ? h(Customer, { key: item, i
 /** @param {{query: URLSearchParams}} props */
 function List({ query }) {
   const plans = (useData('config').value?.plans ?? []).map(p => p.name);
-  const search = useSearch('Name', query.get('search') ?? '');
-  const [plan, setPlan] = useState(query.get('plan') ?? '');
-  const [suspended, choice] = useChoice('State', { All: 'false', Suspended: 'true' });
+  const currencyOf = useCurrencies();
+  // The tab's history keeps the filter and the page, so that Back returns to them.
+  const [saved] = useState(history.state?.customers ?? {});
+  const search = useSearch('Name', saved.text ?? query.get('search') ?? '');
+  const [plan, setPlan] = useState(saved.plan ?? query.get('plan') ?? '');
+  const [suspended, choice] = useChoice(
+    'State',
+    { All: 'false', Suspended: 'true' },
+    saved.suspended === 'true' ? 'Suspended' : 'All',
+  );
   const text = useSettled(isSecret(search.text) ? 'weir_' : search.text.trim());
   const filter = `${new URLSearchParams({ search: text, plan, suspended })}`;
-  const [paging, setPaging] = useState({ filter, starts: [''] });
+  const [paging, setPaging] = useState({ filter, starts: /** @type {string[]} */ (saved.starts ?? ['']) });
   const starts = paging.filter === filter ? paging.starts : [''];
+  useLayoutEffect(() => history.replaceState({ customers: { text, plan, suspended, starts } }, ''), [filter, paging]);
   const reading = useData('customers', `${filter}&limit=${PAGE}&after=${encodeURIComponent(starts.at(-1) ?? '')}`);
   const last = useRef(reading); // stays until the next page is here, so that nothing jumps
   if (reading.value || reading.error) last.current = reading;
@@ -58,7 +66,11 @@ function List({ query }) {
       pageButton('Next', !!next && last.current === reading && [...starts, next]),
     ];
     return [
-      table('customers', heads, customers.map(row)),
+      table(
+        'customers',
+        heads,
+        customers.map(c => row(c, currencyOf)),
+      ),
       t('div.line.act', t('span.grow.why', count(total, 'customer')), pages),
     ];
   });
@@ -70,14 +82,20 @@ function List({ query }) {
   );
 }
 
-/** @param {CustomerSummary} c */
-function row(c) {
-  const limits = Object.entries(c.limits ?? {}).map(([policy, own]) => `${policy} ${amount(own.limit)}`);
+/** @param {CustomerSummary} c @param {ReturnType<typeof useCurrencies>} currencyOf */
+function row(c, currencyOf) {
+  const limits = Object.entries(c.limits ?? {}).map(
+    ([policy, { limit }]) => `${policy} ${limit < 0 ? 'unlimited' : worth(limit, currencyOf(policy, c.plan))}`,
+  );
   return t(
     'tr',
     { key: c.name },
     t('th', t('a', { href: href('customers', c.name) }, name(c.name)), c.suspended && t('span.tag', 'suspended')),
-    t('td', name(c.plan || 'none')),
+    t(
+      'td.wraps',
+      name(c.plan || 'none'),
+      c.next && t('span.why', [', ', name(c.next.plan || 'none'), ` from ${day(c.next.from)}`]),
+    ),
     t('td.rare', limits.join(', ')),
     t('td.num.rare', c.since ? day(c.since) : '–'),
   );

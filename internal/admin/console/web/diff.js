@@ -1,5 +1,7 @@
+import { useCurrencies, useZone } from './api.js';
 import { t } from './el.js';
-import { dateTime } from './format.js';
+import { dateTime, worth, zoned } from './format.js';
+import { h } from './lib/preact.js';
 
 const MOST_ROWS = 6;
 
@@ -17,6 +19,27 @@ const show = (path, value) => {
   if (typeof value === 'number') return value.toLocaleString('en', { maximumFractionDigits: 20 });
   if (typeof value !== 'string') return JSON.stringify(value);
   return /\.(until|expires|revoked)$/.test(path) && Date.parse(value) ? dateTime(value) : value;
+};
+
+/** The dates that usage.timezone decides. */
+const ZONED = /^(customers|api-keys|top-ups)\..*\.(until|expires|revoked|from|created)$/;
+
+/** @param {{time: string}} props */
+const Zoned = ({ time }) => zoned(time, useZone());
+
+/** @param {{units: number, policy: string}} props */
+const Amount = ({ units, policy }) => worth(units, useCurrencies()(policy));
+
+/**
+ * Shows a customer's dates in the gateway's zone, and its money in its currency.
+ * @type {(path: string, value: unknown, diff: Difference[]) => import('./el.js').Child}
+ */
+const cell = (path, value, diff) => {
+  if (typeof value === 'string' && ZONED.test(path) && Date.parse(value)) return h(Zoned, { time: value });
+  const topUp = path.endsWith('.units') && diff.find(d => d.path === path.replace(/units$/, 'policy'));
+  const policy = topUp ? (topUp.new ?? topUp.old) : path.match(/^customers\..*\.limits\.(.+)\.(limit|burst)$/)?.[1];
+  const isAmount = typeof value === 'number' && value >= 0 && typeof policy === 'string';
+  return isAmount ? h(Amount, { units: value, policy }) : show(path, value);
 };
 
 /** Lets a line end after a dot or an underscore, instead of inside a word. @param {string} path */
@@ -44,8 +67,8 @@ export const diffTable = (diff, preview) => {
     t(
       'tr',
       t('th', t('code', breakable(paths[i].slice(start.length && start.length + 1)))),
-      t('td.why', show(d.path, d.old)),
-      t('td', t(d.new == null ? 'span' : 'strong', show(d.path, d.new))),
+      t('td.why', cell(d.path, d.old, diff)),
+      t('td', t(d.new == null ? 'span' : 'strong', cell(d.path, d.new, diff))),
     ),
   );
   return [

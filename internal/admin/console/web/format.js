@@ -14,8 +14,15 @@ export const num = x => {
   return x < 10 ? String(+x.toFixed(1)) : whole.format(x);
 };
 
-/** Writes every digit, for invoices. @param {number} x */
-export const exact = x => whole.format(x);
+/** Writes every digit, for balances and billed units. @type {Format} */
+export const exact = x => (x == null ? '–' : whole.format(x));
+
+/** Turns a regular plural, such as "queries" or "bytes out", into its singular. @param {string} noun */
+export const singular = noun =>
+  noun
+    .replace(/^bytes /, 'byte ')
+    .replace(/ries$/, 'ry')
+    .replace(/(?<=ss|ch|sh|x)es$|(?<=.[^s])s$/, '');
 
 /** @param {number} limit */
 export const amount = limit => (limit < 0 ? 'unlimited' : num(limit));
@@ -63,6 +70,17 @@ export const dateTime = time => {
 export const day = time =>
   new Date(time.slice(0, 10)).toLocaleDateString('en', { dateStyle: 'medium', timeZone: 'UTC' });
 
+/** Writes when something begins or ends, in the zone that decides it. @type {(time: string | number, zone?: string) => string} */
+export const zoned = (time, zone) => {
+  const wall = new Date(time).toLocaleString('en', {
+    dateStyle: 'medium',
+    timeStyle: 'short',
+    hourCycle: 'h23',
+    timeZone: zone,
+  });
+  return zone ? `${wall} ${zone}` : wall;
+};
+
 /** Labels a day in a chart. @param {number} time its midnight in UTC */
 export const shortDay = time =>
   new Date(time).toLocaleDateString('en', { month: 'short', day: 'numeric', timeZone: 'UTC' });
@@ -97,18 +115,21 @@ const WINDOWS = { 1: '/s', 60: '/min', 3600: '/h' };
 export const seconds = (window = '') =>
   [...window.matchAll(/([\d.]+)(ms|s|m|h|d)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
-/** Units of a quota that charges prices are millionths of its currency. @type {(units?: number, currency?: string) => string} */
-export const worth = (units, currency) =>
-  currency && units != null ? `${(units / 1e6).toFixed(6).replace(/0{1,4}$/, '')} ${currency}` : num(units);
+/** Writes millionths as a decimal with two to six places. @param {number} units */
+export const decimal = units => (units / 1e6).toFixed(6).replace(/0{1,4}$/, '');
 
-/** Explains a field that takes such units. @type {(currency?: string) => string | undefined} */
-export const unitHint = currency => currency && `1000000 units are 1 ${currency}.`;
+/**
+ * Units of a quota that charges prices are millionths of its currency.
+ * @type {(units?: number, currency?: string, format?: Format) => string}
+ */
+export const worth = (units, currency, format = exact) =>
+  currency && units != null ? `${decimal(units)} ${currency}` : format(units);
 
 /**
  * Writes an amount in a limit's unit: 100/s, 4 concurrent, 50M per month.
  * @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string, currency?: string}} limit
  */
-export function allowance(limit, amount = limit.limit) {
+export function allowance(limit, amount = limit.limit, format = num) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
   if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} concurrent`;
@@ -116,6 +137,6 @@ export function allowance(limit, amount = limit.limit) {
     const period = limit.window === 'never' ? 'in total' : `per ${limit.window}`;
     return `${num(amount)} different values of ${limit.distinct} ${period}`;
   }
-  if (limit.window === 'never') return `${worth(amount, limit.currency)} in total`;
-  return worth(amount, limit.currency) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
+  if (limit.window === 'never') return `${worth(amount, limit.currency, format)} in total`;
+  return worth(amount, limit.currency, format) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

@@ -1,8 +1,8 @@
 // One invoice: its lines, its download, and its place on a customer's page.
 
 import { fetchPage } from './api.js';
-import { name, nothing, t, table } from './el.js';
-import { exact, sentence } from './format.js';
+import { href, name, nothing, t, table } from './el.js';
+import { exact, sentence, singular } from './format.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { heading } from './parts.js';
@@ -36,12 +36,7 @@ export function Bill({ customer: { name: id, bill } }) {
     title,
     bill.invoices.length ? bill.invoices.map(invoiceTable) : nothing('No charges.'),
     !bill.complete &&
-      t(
-        'p.limited',
-        'The total may be wrong. ',
-        t('a', { href: '#/usage' }, 'View usage gaps'),
-        ' or run weir invoice for details.',
-      ),
+      t('p.limited', 'The total may be wrong. ', t('a', { href: href('invoices', bill.month) }, 'See why'), '.'),
   );
 }
 
@@ -60,5 +55,6 @@ export const invoiceTable = ({ number, currency, lines, total }) =>
 function basis({ measure, unit, quantity, price, per, tier, late }) {
   if (measure === 'days') return `${quantity} of ${per} days, at ${price} a month`;
   const rate = tier === 0 ? 'included' : `at ${price} ${per === 1 ? 'each' : `per ${exact(per)}`}`;
-  return `${exact(quantity)} ${unit ?? measure.replace('_', ' ')} ${rate}${late ? `, carried over from ${late}` : ''}`;
+  const things = unit ?? measure.replace('_', ' ');
+  return `${exact(quantity)} ${Math.abs(quantity) === 1 ? singular(things) : things} ${rate}${late ? `, carried over from ${late}` : ''}`;
 }

@@ -2,7 +2,7 @@
 
 import { useData } from './api.js';
 import { act } from './dialog.js';
-import { href, name, nothing, path, t, table } from './el.js';
+import { href, name, nothing, path, prose, t, table } from './el.js';
 import { count, day, exact, monthName, sentence, today } from './format.js';
 import { Download, invoiceTable } from './invoice.js';
 import { customerOf } from './keyactions.js';
@@ -16,7 +16,8 @@ const MONTHS = 24;
 
 /** @param {{item: string}} props */
 export function Invoices({ item }) {
-  const page = loaded(useData('config'), ({ usage }) => {
+  const { value, error } = useData('config'); // It has no figures, so its time isn't shown.
+  const page = loaded({ value, error }, ({ usage }) => {
     const current = today(usage.timezone).slice(0, 7);
     const month = /^\d{4}-(0[1-9]|1[0-2])$/.test(item) ? item : current;
     return [t('div.title', t('h1', 'Invoices'), monthField(current, month)), h(Month, { key: month, month })];
@@ -85,7 +86,7 @@ const total = ({ totals }) =>
     .join(' and ');
 
 /** @param {TopInvoices} top */
-function state({ closing, ended, complete }) {
+function state({ month, closing, ended, complete }) {
   if (closing)
     return [
       `Closed on ${day(closing.at)}`,
@@ -95,19 +96,23 @@ function state({ closing, ended, complete }) {
   if (!ended) return 'These invoices are drafts. You can close the month after it ends.';
   return complete
     ? 'The month has ended and is ready to close.'
-    : 'The month has ended. Resolve the usage gaps before you close it.';
+    : [
+        'The month has ended. Fix the problems below before you close it, or accept the totals with ',
+        t('code', `weir invoice close --month ${month} --allow-incomplete`),
+        '.',
+      ];
 }
 
 /** @type {(top: TopInvoices, sells?: boolean) => import('./el.js').Child} */
 const warnings = ({ gaps, accepted, notices, unpriced_requests: unpriced }, sells) => [
   gaps?.map(gap => [
     t('p.failed', 'The total may be wrong. ', name(gap.gateway, 'key'), `: ${sentence(gap.detail)}`),
-    t('p.why', gap.id ? t('a', { href: '#/usage' }, 'View usage gaps') : gap.fix && sentence(gap.fix)),
+    t('p.why', gap.id ? t('a', { href: '#/usage' }, 'View usage gaps') : gap.fix && prose(sentence(gap.fix))),
   ]),
   sells &&
     unpriced > 0 &&
     t('p.limited', `No price applies to ${count(unpriced, 'request')}. Run weir invoice for details.`),
-  notices?.map(notice => t('p.why', sentence(notice.detail))),
+  notices?.map(notice => t('p.why', prose(sentence(notice.detail)))),
   accepted &&
     t(
       'details.why',

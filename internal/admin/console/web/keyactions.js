@@ -1,6 +1,6 @@
 // What an admin can do about a key that is limited: exempt it, block it, or clear what it has spent.
 
-import { useData } from './api.js';
+import { useZone } from './api.js';
 import { act } from './dialog.js';
 import { href, path } from './el.js';
 import { dayAfter, today } from './format.js';
@@ -10,6 +10,16 @@ import { dayAfter, today } from './format.js';
 /** Dimensions that many clients share, so that blocking a value shuts them all out. */
 const SHARED = ['host', 'method', 'path', 'route', 'plan'];
 const WITHOUT_COLON = ['method', 'route', 'plan', 'key_id'];
+
+/** The address that a key has in place of a value that the request lacked. */
+const STAND_IN = /^ip=([\d.]+|[\da-f:]+\/\d+)$/;
+
+/** Names of dimensions that usually stand for one client, and for a group of clients. */
+const NARROW = /user|key|token|session|device|email|^ip$/;
+const WIDE = /tenant|customer|org|account|company|team|project|workspace/;
+
+/** @param {string} dimension */
+const breadth = dimension => +WIDE.test(dimension) - +NARROW.test(dimension);
 
 /** @param {string} value */
 const isHash = value => /^#[0-9a-f]{12,}$/.test(value);
@@ -47,17 +57,16 @@ export const keyHref = (policies, { policy, key }) => {
 
 /** @param {{policy: Policy, value: string}} props */
 export function KeyActions({ policy, value }) {
-  const zone = useData('config').value?.usage.timezone;
+  const zone = useZone();
   const parts = partsOf(policy.dimensions, value);
   const customer = customerOf(policy.dimensions, value);
-  const client = parts.find(([id, part]) => part && !SHARED.includes(id));
-  const comparable = parts.length > 0 && !parts.some(([, part]) => isHash(part)); // a condition needs the clear value
+  const comparable = parts.length > 0 && !parts.some(([, part]) => isHash(part) || STAND_IN.test(part)); // a condition needs the clear value
   const byOverride = comparable ? exempt(policy, parts) : undefined;
-  const exemption = customer ? { ...exemptCustomer(customer, policy.name, zone), otherwise: byOverride } : byOverride;
-  return [
-    exemption && act(exemption),
-    client ? act(block(client[0], client[1])) : value && !parts.length && act(blockUnclear(policy.dimensions)),
-  ];
+  // A custom limit applies to all of a customer's keys, so it fits only a key that is the customer.
+  const isCustomer = customer && parts.length === 1;
+  const exemption = isCustomer ? { ...exemptCustomer(customer, policy.name, zone), otherwise: byOverride } : byOverride;
+  const blocking = parts.length || !value ? blockPart(parts) : blockUnclear(policy.dimensions);
+  return [exemption && act(exemption), blocking && act(blocking)];
 }
 
 /** @type {(zone: string | undefined, value: string) => Field} */
@@ -126,26 +135,70 @@ const LENGTH = {
   ],
 };
 
+/** @type {(values: Record<string, string>) => import('./dialog.js').Request} */
+const addBlock = ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length || undefined }];
+
 /** @type {(dimension: string, value: string) => Action} */
 export const block = (dimension, value) => ({
   label: 'Block',
   title: `Block ${dimension} ${value}`,
-  stake: 'All requests from this client will be refused with 403, and its open streams will be closed.',
+  stake: `All requests with ${dimension} ${value} will be refused with 403 on every route, and their open streams will be closed.`,
   fields: [LENGTH],
-  request: ({ length }) => ['POST', 'blocks', { dimension, value, for: length || undefined }],
+  request: ({ length }) => addBlock({ dimension, value, length }),
   done: `${value} is blocked.`,
 });
 
+/**
+ * A block matches one dimension, so a key with several offers a choice. It starts with the narrowest.
+ * @type {(parts: string[][]) => Action | undefined}
+ */
+export const blockPart = parts => {
+  const clients = parts
+    .filter(([id, value]) => value && !SHARED.includes(id))
+    .map(([id, value]) =>
+      STAND_IN.test(value) && !parts.some(([other]) => other === 'ip')
+        ? ['ip', value.slice('ip='.length)]
+        : [id, value],
+    )
+    .toReversed() // keys usually go from the group to its member
+    .sort(([a], [b]) => breadth(a) - breadth(b));
+  if (clients.length < 2) return clients[0] && block(clients[0][0], clients[0][1]);
+  const values = Object.fromEntries(clients);
+  const others = (/** @type {string} */ id) =>
+    clients
+      .map(([other]) => other)
+      .filter(other => other !== id)
+      .join(' or ');
+  return {
+    label: 'Block',
+    title: `Block ${clients.map(part => part.join(' ')).join(' or ')}`,
+    stake: ({ dimension }) =>
+      `${block(dimension, values[dimension]).stake} This applies whatever their ${others(dimension)}.`,
+    fields: [
+      {
+        name: 'dimension',
+        label: 'Block',
+        value: clients[0][0],
+        options: clients.map(part => [part[0], part.join(' ')]),
+      },
+      LENGTH,
+    ],
+    request: typed => addBlock({ ...typed, value: values[typed.dimension] }),
+    done: ({ dimension }) => `${values[dimension]} is blocked.`,
+  };
+};
+
 /** @type {(dimensions: string[]) => Action} */
 export const blockAny = dimensions => ({
-  ...block('', ''),
+  label: 'Block',
   title: 'Block a client',
+  stake: 'All matching requests will be refused with 403 on every route, and their open streams will be closed.',
   fields: [
     { name: 'dimension', label: 'Dimension', value: dimensions[0], options: dimensions.map(id => [id]) },
     { name: 'value', label: 'Value or address range', required: true },
     LENGTH,
   ],
-  request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length || undefined }],
+  request: addBlock,
   done: 'Block added.',
 });
 
@@ -156,15 +209,13 @@ const blockUnclear = dimensions => ({
     'The client can’t be identified from this key. Enter a dimension value or an address from the access log. Matching requests will be refused with 403.',
 });
 
-/** @type {(key: string, spent: string, only?: string) => Action} */
-export const reset = (key, spent, only) => ({
+/** The same key can mean another client in another policy. @type {(key: string, spent: string, policy: Policy) => Action} */
+export const reset = (key, spent, policy) => ({
   label: 'Reset',
-  title: `Reset ${key}`,
-  stake: only
-    ? `This resets the key’s counter for ${only}, making the full limit available again. Usage reports and invoices are not affected.`
-    : 'This resets the key’s counters for every policy that renews, including quotas. Usage reports and invoices are not affected.',
+  title: `Reset ${key} in ${policy.name}`,
+  stake: `This ${policy.dimensions.join(' and ')} gets the full limit of ${policy.name} again. Other policies, usage reports and invoices are not affected.`,
   diff: [{ path: 'used', old: spent, new: 0 }],
-  request: () => ['DELETE', only ? path`keys/${key}?policy=${only}` : path`keys/${key}`],
-  final: 'The current counter values will be lost.',
-  done: `${key} was reset.`,
+  request: () => ['DELETE', path`keys/${key}?policy=${policy.name}`],
+  final: 'The current count will be lost.',
+  done: `${key} was reset in ${policy.name}.`,
 });

@@ -1,6 +1,6 @@
 // How much of each limit is used?
 
-import { useData } from './api.js';
+import { useCurrencies, useData } from './api.js';
 import { Blocks } from './blocks.js';
 import { href, keyName, name, nothing, t, table } from './el.js';
 import { allowance, perSecond } from './format.js';
@@ -36,10 +36,11 @@ const terms = p => [
 
 /** @param {{item: string}} props */
 export function Limits({ item }) {
+  const currencyOf = useCurrencies();
   return t(
     'div.inner',
     loaded(useData('policies'), listed => {
-      const policies = listed.map(withDefaults);
+      const policies = listed.map(p => ({ ...withDefaults(p), currency: currencyOf(p.name) }));
       if (!policies.length) return [firstLimit(), h(Suspects, {}), h(Blocks, {})];
       const policy = policies.find(p => p.name === item);
       const detail = policy

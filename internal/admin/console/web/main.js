@@ -1,7 +1,7 @@
 // The frame around the views: navigation, the token, and a gateway that is gone.
 
 import { Alerts } from './alerts.js';
-import { login, logout, poll, refresh, session, useData } from './api.js';
+import { login, logout, poll, refresh, reopen, session, useData } from './api.js';
 import { Changes } from './changes.js';
 import { Customers } from './customers.js';
 import { Changing } from './dialog.js';
@@ -79,7 +79,7 @@ function Shell() {
         'div.inner.narrow',
         t('h1', error),
         t('p', 'Check ', t('code', 'weir status'), ' and the gateway’s log. This page retries automatically.'),
-        t('p', retry),
+        t('p', retry, session.token && [' ', t('button', { onClick: logout }, 'Sign out')]),
       );
     return t('p.inner.why.waiting', { role: 'status' }, 'Connecting to the gateway…');
   }
@@ -140,7 +140,8 @@ function Navigation({ current }) {
         : problems.filter(p => p.href.startsWith(`#/${id}`)).map(p => p.level);
     const badge =
       levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to review'));
-    return t('a', { href: `#/${id}`, 'aria-current': id === current && 'page' }, title, badge);
+    const onClick = () => location.hash === `#/${id}` && reopen(); // the address stays, so no hashchange follows
+    return t('a', { href: `#/${id}`, 'aria-current': id === current && 'page', onClick }, title, badge);
   });
   return t(
     'nav.inner',
@@ -186,11 +187,11 @@ function Login() {
     t('h1', 'Sign in to this gateway'),
     t(
       'p',
-      'Enter a token from ',
+      'Enter a viewer or admin token from ',
       t('code', 'admin.tokens'),
       '. You stay signed in until you sign out or close this tab.',
     ),
-    session.token && t('p.fault', { role: 'alert' }, 'That token is not valid.'),
+    session.token && t('p.fault', { role: 'alert' }, session.forbidden || 'That token is not valid.'),
     t(
       'label',
       t('span', 'Admin token'),
@@ -221,6 +222,7 @@ for (const release of ['pointerup', 'pointercancel'])
 addEventListener('hashchange', () => {
   if (place().view.id !== 'limits' || !place().item) scrollTo(0, 0); // a policy opens beside its list
   draw();
+  reopen();
 });
 document.body.replaceChildren();
 draw();

@@ -1,6 +1,6 @@
 import { session, useData } from './api.js';
 import { name, prose, t } from './el.js';
-import { age, num } from './format.js';
+import { age, num, when } from './format.js';
 import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 
 /** @import { Child } from './el.js' */
@@ -10,13 +10,23 @@ import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
  * Draws a response. Loading, failed and stale data each look different.
  * @type {<T>(reading: Reading<T>, draw: (value: T) => Child) => Child}
  */
-export const loaded = ({ value, error }, draw) => {
+export const loaded = (reading, draw) => {
+  const { value, error } = reading;
   if (value === undefined)
     return error || session.failures
       ? t('p.missing', error || 'Not loaded.')
       : t('p.why.waiting', { role: 'status' }, 'Loading…');
-  return [error && !session.failures && t('p.fault', `This data is out of date. ${error}`), draw(value)];
+  return [error && !session.failures && t('p.fault', `This data is out of date. ${error}`), asOf(reading), draw(value)];
 };
+
+const SLOW_S = 60;
+const LATE_S = 15;
+
+/** Gives the time of figures that are read rarely, or that are older than the header's clock suggests. @param {Reading<unknown>} reading */
+function asOf({ at, every = 0 }) {
+  const isOlder = at && (every >= SLOW_S || session.at - at > (every + LATE_S) * 1000);
+  return isOlder && t('p.why.as-of', 'As of ', when(new Date(at).toISOString()));
+}
 
 /** Returns a search field and its filter. @param {string} label */
 export function useSearch(label, initial = '') {
@@ -69,11 +79,11 @@ export function useSettled(text) {
 }
 
 /**
- * Returns the chosen option, at first the first, and its buttons.
- * @type {<T>(label: string, options: Record<string, T>) => [T, Child]}
+ * Returns the chosen option and its buttons.
+ * @type {<T>(label: string, options: Record<string, T>, initial?: string) => [T, Child]}
  */
-export const useChoice = (label, options) => {
-  const [chosen, choose] = useState(Object.keys(options)[0]);
+export const useChoice = (label, options, initial = Object.keys(options)[0]) => {
+  const [chosen, choose] = useState(initial);
   const buttons = Object.keys(options).map(id =>
     t('button', { 'aria-pressed': id === chosen, onClick: () => choose(id) }, id),
   );

@@ -3,7 +3,7 @@
 import { useData } from './api.js';
 import { act } from './dialog.js';
 import { href, name, nothing, path, t } from './el.js';
-import { num, when } from './format.js';
+import { dateTime, num, when } from './format.js';
 import { heading, loaded, useSearch, useSettled } from './parts.js';
 
 const ROWS = 20;
@@ -44,7 +44,7 @@ const lift = p => ({
   label: 'Lift',
   title: `Lift the penalty of ${p.key}`,
   stake: `This ends the penalty on all gateways, and resets the key’s counter for ${p.policy} unless that is a quota.`,
-  diff: [{ path: 'until', old: p.until, new: 'now' }],
+  diff: [{ path: 'until', old: dateTime(p.until), new: 'now' }],
   request: () => ['DELETE', path`penalties/${p.key}?policy=${p.policy}`],
   final: 'The key’s earlier penalties will be forgotten.',
   done: `The penalty of ${p.key} was lifted.`,

@@ -100,7 +100,11 @@ function planLimits(policy, plans) {
       'tr',
       { key: plan.name },
       t('th', t('a', { href: customers }, name(plan.name))),
-      t('td', allowance(policy, limit), limit === undefined && t('span.per', ' (default)')),
+      t(
+        'td',
+        allowance({ ...policy, currency: plan.currencies?.[policy.name] }, limit),
+        limit === undefined && t('span.per', ' (default)'),
+      ),
       t('td.num', num(plan.customers)),
     );
   });

@@ -14,15 +14,17 @@ const OTHERS = 3; // of each kind
 /** An API key must not travel in a URL. @param {string} text */
 export const isSecret = text => /weir_[0-9A-Za-z]{8}/.test(text);
 
-/** Returns a name that sorts right before all that begin with text. @param {string} text */
-const justBefore = text => `${text.slice(0, -1)}${String.fromCharCode(text.charCodeAt(text.length - 1) - 1)}\uffff`;
+/** Orders names as the gateway's `sort=match` does. @type {(text: string) => (a: string, b: string) => number} */
+const byMatch = text => {
+  const rank = (/** @type {string} */ id) =>
+    id === text ? 0 : id.toLowerCase().startsWith(text.toLowerCase()) ? 1 : 2;
+  return (a, b) => rank(a) - rank(b) || a.length - b.length;
+};
 
 /** The gateway searches the customers, so that their number doesn't matter. @param {string} text */
 function useHits(text) {
-  const query = (/** @type {Record<string, string>} */ more) =>
-    text ? `${new URLSearchParams({ search: text, limit: `${CUSTOMERS}`, ...more })}` : null;
-  const containing = useData('customers', query({}));
-  const beginning = useData('customers', containing.value?.next ? query({ after: justBefore(text) }) : null);
+  const query = new URLSearchParams({ search: text, sort: 'match', limit: `${CUSTOMERS}` });
+  const containing = useData('customers', text ? `${query}` : null);
   const key = useItem('api-keys', /^[0-9a-f]{12}$/.test(text) ? text : null);
   const whole = text ? '' : null;
   const lists = {
@@ -31,12 +33,8 @@ function useHits(text) {
     pools: useData('pools', whole),
   };
 
-  const customers = [
-    ...(beginning.value?.customers.filter(c => c.name.startsWith(text)) ?? []),
-    ...(containing.value?.customers ?? []),
-  ];
-  const distinct = [...new Map(customers.map(c => [c.name, c])).values()].slice(0, CUSTOMERS);
-  const hits = distinct.map(c => ({
+  const compare = byMatch(text);
+  const hits = (containing.value?.customers ?? []).map(c => ({
     text: c.name,
     kind: `customer${c.plan && `, ${c.plan}`}`,
     href: href('customers', c.name),
@@ -44,7 +42,10 @@ function useHits(text) {
   if (key.value)
     hits.push({ text: key.value.customer, kind: 'owns this API key', href: href('customers', key.value.customer) });
   for (const [view, { value = [] }] of Object.entries(lists)) {
-    const found = value.filter(item => item.name.toLowerCase().includes(text.toLowerCase())).slice(0, OTHERS);
+    const found = value
+      .filter(item => item.name.toLowerCase().includes(text.toLowerCase()))
+      .sort((a, b) => compare(a.name, b.name))
+      .slice(0, OTHERS);
     hits.push(
       ...found.map(item => ({
         text: item.name,
@@ -53,8 +54,7 @@ function useHits(text) {
       })),
     );
   }
-  const isExact = (/** @type {Hit} */ hit) => +(hit.text.toLowerCase() === text.toLowerCase());
-  hits.sort((a, b) => isExact(b) - isExact(a));
+  hits.sort((a, b) => compare(a.text, b.text));
   const total = containing.value?.total ?? 0;
   if (total > CUSTOMERS)
     hits.push({
@@ -62,7 +62,7 @@ function useHits(text) {
       kind: '',
       href: `#/customers?${new URLSearchParams({ search: text })}`,
     });
-  const waiting = [containing, beginning, key, ...Object.values(lists)].some(r => r.path && !r.value && !r.error);
+  const waiting = [containing, key, ...Object.values(lists)].some(r => r.path && !r.value && !r.error);
   return { hits: waiting ? [] : hits, waiting, error: containing.error };
 }
 

@@ -1,8 +1,9 @@
 // A customer's top-ups: add one, list them, and take one back.
 
+import { amountField, toUnits } from './amounts.js';
 import { act } from './dialog.js';
 import { name, path, t, table } from './el.js';
-import { count, day, unitHint, worth } from './format.js';
+import { day, exact, worth, zoned } from './format.js';
 
 /** @import { Action } from './dialog.js' */
 
@@ -10,18 +11,16 @@ import { count, day, unitHint, worth } from './format.js';
 export const topUp = (c, l) => ({
   label: 'Top up',
   title: `Top up ${l.policy} for ${c.name}`,
-  stake: `The units are added immediately and last until ${l.window === 'never' ? 'they are used' : `this ${l.window} ends`}.`,
+  stake: `The top-up is added immediately and lasts until ${l.window === 'never' ? 'it is used up' : `this ${l.window} ends`}.`,
   fields: [
-    {
-      name: 'units',
-      label: 'Units',
-      type: 'number',
-      required: true,
-      hint: unitHint(l.currency),
-    },
+    { ...amountField('units', 'Amount', l.currency), required: true },
     { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'Each ID is applied only once.' },
   ],
-  request: ({ units, id }) => ['POST', path`customers/${c.name}/top-ups`, { policy: l.policy, units: +units, id }],
+  request: ({ units, id }) => [
+    'POST',
+    path`customers/${c.name}/top-ups`,
+    { policy: l.policy, units: toUnits(units, l.currency), id },
+  ],
   done: `Top-up added for ${c.name}.`,
 });
 
@@ -29,13 +28,13 @@ export const topUp = (c, l) => ({
 const takeBack = (c, one) => ({
   label: 'Cancel top-up',
   title: `Cancel the top-up ${one.id}`,
-  stake: `${c.name} will lose ${one.currency ? worth(one.units, one.currency) : count(one.units, 'unit')}. Units that were already used still count toward the limit.`,
+  stake: `${c.name} will lose ${worth(one.units, one.currency, n => `${exact(n)} unit${n === 1 ? '' : 's'}`)} of ${one.policy}. What was already used still counts toward the limit.`,
   request: () => ['POST', path`customers/${c.name}/top-ups/${one.id}/cancel`],
   done: 'Top-up canceled.',
 });
 
-/** @param {CustomerDetails} c */
-export function topUps(c) {
+/** @param {CustomerDetails} c @param {string} [zone] */
+export function topUps(c, zone) {
   const heads = [
     t('th', 'ID'),
     t('th.rare', 'Policy'),
@@ -52,7 +51,7 @@ export function topUps(c) {
       t('td.rare', name(one.policy)),
       t('td.num', worth(one.units, one.currency)),
       t('td.rare', day(one.created)),
-      t('td', one.state, one.state === 'active' && one.until && ` until ${day(one.until)}`),
+      t('td.wraps', one.state, one.state === 'active' && one.until && ` until ${zoned(one.until, zone)}`),
       t('td.num', one.state === 'active' && act(takeBack(c, one))),
     ),
   );

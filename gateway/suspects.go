@@ -38,6 +38,7 @@ func (g *Gateway) Suspects(now mono.Time) (all []policy.Activity) {
 			Allowed:          uint64(allowed),
 			Refused:          uint64(refused),
 			Rate1m:           policy.Rates(suspect.Rate),
+			Recent:           policy.Recent(suspect.Recent),
 			Rate1h:           policy.Rates(suspect.LastHour()),
 			Spent1m:          suspect.Rate.Allowed,
 			Bucket:           quota.Bucket{Identity: suspect.Count, Hash: suspect.Key, Node: s.Conf.Node.Name},

@@ -39,6 +39,7 @@ type Activity struct {
 	Rate1m       Rates     `json:"rate_1m" doc:"The request rates over the last minute."`
 	Rate1h       Rates     `json:"rate_1h" doc:"The request rates over the last hour, as a moving average."`
 	Spent1m      float64   `json:"spent_1m" doc:"The units used per second over the last minute."`
+	Recent       Recent    `json:"recent" doc:"The requests of the last minute, as counts."`
 	LimitedSince time.Time `json:"limited_since,omitzero" doc:"When the key started being limited. Omitted if it is not being limited."`
 
 	WrongCredentials bool `json:"wrong_credentials,omitempty" doc:"Whether the key is a client address that auth.failures or auth.guesses tracks for failed authentication."`
@@ -55,7 +56,31 @@ type Activity struct {
 
 	LastRefused time.Time `json:"-"` // zero without a refusal in the last minute, and at older releases
 
+	IsIdle         bool `json:"-"` // whether the key has had no request in the last minute
 	CountsMessages bool `json:"-"` // whether the units are the messages of streams, which Rate1m doesn't count one by one
+}
+
+// Recent counts a key's requests of up to a minute.
+type Recent struct {
+	Allowed uint64  `json:"allowed" doc:"The number of requests that were allowed."`
+	Refused uint64  `json:"refused" doc:"The number of requests that were over the limit."`
+	Seconds float64 `json:"seconds" doc:"The time that the counts cover. It is less than a minute while the key is new."`
+}
+
+// Plus adds another gateway's requests.
+func (r Recent) Plus(other Recent) Recent {
+	return Recent{Allowed: r.Allowed + other.Allowed, Refused: r.Refused + other.Refused, Seconds: max(r.Seconds, other.Seconds)}
+}
+
+// IsUsedUp reports whether the key is known to have too little left for another request of its usual cost.
+func (a *Activity) IsUsedUp() bool { return a.Remaining >= 0 && float64(a.Remaining) < max(1, a.Cost) }
+
+// mayStayUsedUp reports whether a key can still be at its limit after it has been idle for so long.
+func (v *variant) mayStayUsedUp(idle time.Duration) bool {
+	if v.policy.seats || v.Limit <= 0 {
+		return false
+	}
+	return v.policy.Algorithm == "quota" || idle/2 < v.spec.Rate.Per // A sliding window also counts the one before.
 }
 
 // Remainder is the units that a bucket has left. It is negative, and null in JSON, if that is unknown.
@@ -69,10 +94,10 @@ func (r Remainder) MarshalJSON() ([]byte, error) {
 	return strconv.AppendInt(nil, int64(r), 10), nil
 }
 
-// Activity returns the buckets of this gateway's busiest keys, the most refused first. It does no I/O, so Remaining is unknown for
-// strict policies until Refresh.
+// Activity returns the buckets of this gateway's busiest keys, the most refused first. An idle key stays listed while its limit
+// is used up. Activity does no I/O, so Remaining is unknown for strict policies until Refresh.
 func (s *Set) Activity(now mono.Time) (all []Activity) {
-	buckets := s.registry.callers.Active()
+	buckets := s.registry.callers.ActiveOr((*variant).mayStayUsedUp)
 	slices.SortFunc(buckets, func(a, b busiest.Active[*variant]) int {
 		return cmp.Or(cmp.Compare(b.Rate.Refused, a.Rate.Refused), cmp.Compare(b.Rate.Allowed, a.Rate.Allowed))
 	})
@@ -88,6 +113,7 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 			if seen := b.Seen.Wall(); seen.After(all[i].Seen) {
 				all[i].Seen = seen
 				all[i].Caller = b.Caller
+				all[i].IsIdle = b.IsIdle
 				all[i].setVariant(v)
 			}
 			continue
@@ -102,6 +128,8 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		a.Caller = b.Caller
 		a.Cost, a.Spent1m = b.Cost, b.Rate.Allowed*b.Cost
 		a.Rate1m = Rates(b.Rate)
+		a.Recent = Recent(b.Recent)
+		a.IsIdle = b.IsIdle
 		a.Demand = b.SinceLimited
 		a.Rate1h = Rates(b.LastHour())
 		if b.Rate.Refused > 0 {
@@ -111,6 +139,9 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		if !v.inStore() {
 			a.setLeft(v.peek(b.Key, 0, now))
 		}
+		if a.IsIdle && !v.inStore() && !a.IsUsedUp() {
+			continue
+		}
 		index[id] = len(all)
 		all = append(all, a)
 	}
@@ -118,7 +149,8 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 }
 
 // Refresh brings the merged activity of all gateways up to date: each bucket gets the limit that applies to its key now, and what
-// is left of it. It drops the buckets that keys have left. It may ask the store of strict policies, for a quarter of a second.
+// is left of it. It drops the buckets that keys have left, and the idle ones that have room again. It may ask the store of
+// strict policies, for a quarter of a second.
 func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 	var sightings []sighting
 	var known []Activity
@@ -150,7 +182,7 @@ func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 	for i, d := range s.peekStore(stored) {
 		all[storedAt[i]].setLeft(d)
 	}
-	return all
+	return slices.DeleteFunc(all, func(a Activity) bool { return a.IsIdle && !a.IsUsedUp() })
 }
 
 // peekStore returns what the store has left for the uses of strict policies. The result is shorter if the store fails or is slow.

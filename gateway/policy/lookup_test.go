@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"weir/gateway/policy/quota"
 	"weir/gateway/request"
@@ -129,5 +130,28 @@ func TestResetByTheNameOfAForecast(t *testing.T) {
 	mustDo(t, err)
 	if r.Buckets != 2 || len(r.Warnings) != 1 || len(r.Unreachable) != 1 {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestIdleKeyStaysListedWhileItIsLimited(t *testing.T) {
+	for _, algorithm := range []string{"token_bucket", "sliding_window"} {
+		g := newRegistry(t, oneRoute+`dimensions: [{name: tenant, from: "header:x-tenant"}]
+policies: [{name: p, dimensions: [tenant], limit: 4, window: 24h, algorithm: `+algorithm+`}]`)
+		spend(g, 4, map[string]string{"x-tenant": "acme"})
+		spend(g, 1, map[string]string{"x-tenant": "globex"})
+		now := mono.Now()
+		listedAfter := func(pause time.Duration) (keys []string) {
+			for range 70 {
+				now = now.Add(pause / 70)
+				g.callers.Tick(now)
+			}
+			s := g.current.Load()
+			for _, a := range s.Refresh(s.Activity(now), now) {
+				keys = append(keys, fmt.Sprint(a.Key, " ", a.Remaining))
+			}
+			return keys
+		}
+		expect(t, algorithm+", after two minutes", fmt.Sprint(listedAfter(2*time.Minute)), "[acme 0]")
+		expect(t, algorithm+", once it has room", fmt.Sprint(listedAfter(40*time.Hour)), "[]")
 	}
 }

@@ -31,6 +31,7 @@ type Bucket[V any] struct {
 
 	isSampled bool     // whether a request has been noted
 	samples   []sample // ascending, at most rateSamples
+	opening   sample   // the decisions in the first sample that are known to be as recent as it is
 	trend     trend
 }
 
@@ -41,6 +42,12 @@ type sample struct {
 
 // Rates are decisions per second.
 type Rates struct{ Allowed, Refused float64 }
+
+// Counts are the decisions of up to a minute.
+type Counts struct {
+	Allowed, Refused uint64
+	Seconds          float64 // time that they cover
+}
 
 // snapshot returns a copy that can be read without the lock.
 func (b *Bucket[V]) snapshot() Bucket[V] {
@@ -62,14 +69,33 @@ func (b *Bucket[V]) look(now mono.Time) {
 		last := b.samples[n-1]
 		if allowed < last.allowed || refused < last.refused { // the bucket was replaced
 			b.samples = b.samples[:0]
+			b.opening = next
 		} else {
 			b.trend.advance(last, next)
 		}
 	}
 	if len(b.samples) == rateSamples {
 		b.samples = append(b.samples[:0], b.samples[1:]...)
+		b.opening = sample{}
 	}
 	b.samples = append(b.samples, next)
+}
+
+// open notes the request that has created the bucket, because the first sample is taken after its decision.
+func (b *Bucket[V]) open() {
+	if first := b.samples[0]; len(b.samples) == 1 && first.allowed+first.refused == 1 {
+		b.opening = first
+	}
+}
+
+// recentCounts returns the decisions of the last minute, or since the bucket has been watched.
+func (b *Bucket[V]) recentCounts() Counts {
+	a, z := b.samples[0], b.samples[len(b.samples)-1]
+	return Counts{
+		Allowed: uint64(z.allowed-a.allowed) + uint64(b.opening.allowed),
+		Refused: uint64(z.refused-a.refused) + uint64(b.opening.refused),
+		Seconds: z.at.Sub(a.at).Seconds(),
+	}
 }
 
 // recentRate is LastMinute, or zero. A first burst is spread over a whole second.

@@ -129,6 +129,7 @@ func (c *Callers[V]) Note(r Request, uses []Use[V]) {
 			b.Name = w.name
 			b.Cost = float64(u.Units)
 			b.First = r.Start
+			b.open()
 		} else {
 			b.Cost += (float64(u.Units) - b.Cost) / 16
 		}
@@ -361,13 +362,20 @@ func (c *Callers[V]) Top(n int) []Ranked {
 // Active is a copy of a bucket without its samples.
 type Active[V any] struct {
 	Bucket[V]
-	Rate Rates // over the last minute
+	Rate   Rates  // over the last minute
+	Recent Counts // of the last minute
+	IsIdle bool   // whether it has had no request in that time
 
 	SinceLimited float64 // requests a second since the refusals began; 0 if that is not known
 }
 
 // Active returns the watched buckets that had a request in the last minute.
 func (c *Callers[V]) Active() []Active[V] {
+	return c.ActiveOr(func(V, time.Duration) bool { return false })
+}
+
+// ActiveOr is Active with the idle buckets that keep selects. keep runs under the tracker's lock, so it must be a plain lookup.
+func (c *Callers[V]) ActiveOr(keep func(variant V, idle time.Duration) bool) []Active[V] {
 	c.mu.Lock()
 	watched := len(c.list)
 	c.mu.Unlock()
@@ -378,10 +386,10 @@ func (c *Callers[V]) Active() []Active[V] {
 		for _, b := range w.buckets {
 			rate := b.recentRate()
 			isRecent := rate != Rates{} || w.idle <= listedFor
-			if !b.isSampled || !isRecent {
+			if !b.isSampled || (!isRecent && !keep(b.Variant, w.idle)) {
 				continue
 			}
-			active := Active[V]{Bucket: *b, Rate: rate}
+			active := Active[V]{Bucket: *b, Rate: rate, Recent: b.recentCounts(), IsIdle: !isRecent}
 			if rate.Refused > 0 {
 				active.SinceLimited = b.sinceLimited()
 			}

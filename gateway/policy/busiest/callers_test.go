@@ -229,3 +229,20 @@ func TestACrowdIsSampledEarlier(t *testing.T) {
 	c.Tick(start.Add(3 * time.Second))
 	expect(t, "after the crowd", c.exact.Load(), exactPerTick)
 }
+
+func TestCountsIncludeTheFirstRequest(t *testing.T) {
+	c, l := NewCallers[string](start), newLimit(t, "p", 1)
+	for range 13 {
+		l.Limiter.Take(key, 1, start)
+		note(c, "a", start, l)
+	}
+	c.Tick(start.Add(time.Second))
+	expect(t, "the first second", c.Active()[0].Recent, Counts{Allowed: 10, Refused: 3, Seconds: 1})
+
+	for i := range time.Duration(70) {
+		c.Tick(start.Add((2 + i) * time.Second))
+	}
+	idle := c.ActiveOr(func(_ string, idle time.Duration) bool { return idle > time.Minute })[0]
+	expect(t, "an idle minute", idle.Recent, Counts{Seconds: 60})
+	expect(t, "idle", idle.IsIdle, true)
+}

@@ -19,6 +19,7 @@ import (
 type Key struct {
 	policy.Activity
 	Used     float64    `json:"used" doc:"The fraction of the limit that is used, where 1 is the full limit."`
+	UsedUp   bool       `json:"used_up,omitempty" doc:"Whether the key has used up a rate limit of a minute or longer, so that its next request would be over the limit."`
 	Severity int        `json:"severity" doc:"The severity of the key's state: 0 (healthy), 1 (needs attention) or 2 (serious)."`
 	Advice   string     `json:"advice" doc:"An explanation of the key's state. Empty if there is nothing to report."`
 	RunsOut  *time.Time `json:"runs_out,omitempty" doc:"When the quota is expected to run out, if that is within the forecast period."`
@@ -118,6 +119,8 @@ func add(k *policy.Activity, a policy.Activity) {
 	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
 	k.Demand += a.Demand
+	k.Recent = k.Recent.Plus(a.Recent)
+	k.IsIdle = k.IsIdle && a.IsIdle
 	if a.LastRefused.After(k.LastRefused) {
 		k.LastRefused = a.LastRefused
 	}
@@ -147,11 +150,8 @@ func (k *Key) judge(now time.Time) {
 			k.ResetAfterMS = policy.Millis(limiter.Never)
 		}
 	}
-	if k.PerSecond > 0 && k.longWindow() == 0 {
-		k.Used = round(k.Spent1m / k.PerSecond)
-	} else if k.Remaining >= 0 {
-		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
-	}
+	k.Used = round(k.used())
+	k.UsedUp = k.PerSecond > 0 && k.period() >= time.Minute && k.IsUsedUp()
 	hasLeft := !k.LastRefused.IsZero() && now.Sub(k.LastRefused) > limitedFor
 	if k.isShutOut() {
 		k.Severity, k.Advice = Notable, "The limit for this key is 0, so all its requests are limited."
@@ -163,12 +163,32 @@ func (k *Key) judge(now time.Time) {
 	} else if k.Rate1m.Refused > 0 {
 		k.Severity, k.Advice = Notable, k.advise(now)
 	}
+	if k.UsedUp && k.Severity == Well {
+		k.Advice = sentences("The limit is used up, and is fully available again in "+span(time.Duration(k.ResetAfterMS)*time.Millisecond), k.Advice)
+	}
 	if k.UntrustedProxy {
 		k.Advice = sentences("This address sends most of a listener's requests, and forwards them for many clients", outcome.ProxyAdvice)
 	}
 	if k.Mode != "enforce" || k.Action == "tag" {
 		k.Severity = Well
 	}
+}
+
+// used returns the share of its limit that a key has used. It never extends a rate to a longer time than it was measured for.
+func (k *Key) used() float64 {
+	isRate := k.PerSecond > 0
+	switch {
+	case isRate && k.longWindow() == 0 && k.period() <= time.Minute:
+		if k.Recent.Allowed > 0 && k.Recent.Seconds < k.period().Seconds() && !k.CountsMessages {
+			return float64(k.Recent.Allowed) * k.Cost / float64(k.Limit)
+		}
+		return k.Spent1m / k.PerSecond
+	case k.Remaining < 0:
+		return 0
+	case isRate && k.longWindow() == 0: // A bucket holds its burst.
+		return 1 - float64(k.Remaining)/float64(max(1, cmp.Or(k.Burst, k.Limit)))
+	}
+	return 1 - float64(k.Remaining)/float64(max(1, k.Limit))
 }
 
 func (k *Key) judgeQuota() (severity int, advice string) {

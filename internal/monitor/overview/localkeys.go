@@ -55,6 +55,7 @@ func foldGateways(all []Key) (folded []Key) {
 		sum.Spent1m += k.Spent1m
 		sum.Rate1m = plus(sum.Rate1m, k.Rate1m)
 		sum.Rate1h = plus(sum.Rate1h, k.Rate1h)
+		sum.Recent = sum.Recent.Plus(k.Recent)
 		sum.Gateways++
 		if k.Severity > sum.Severity { // The key has moved to this gateway.
 			sum.Severity = k.Severity

@@ -202,7 +202,7 @@ func (x *exchange) showsRouteWorks() bool {
 }
 
 // countOutcome counts a request that has ended. showsWork is the result of showsRouteWorks.
-func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork bool) {
+func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork bool, took time.Duration) {
 	out, r := &x.relay.Outcome, &x.request
 	isPlainSuccess := out.Reason == verdict.Pass && out.Status < http.StatusBadRequest && max(out.Code, out.WebCode) <= grpc.OK
 	result, cause := outcome.Served, outcome.Cause{}
@@ -210,7 +210,7 @@ func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork 
 		result, cause = x.classify()
 		x.countUnserved(result)
 	}
-	metrics.CountOutcome(result)
+	metrics.CountOutcome(result, took)
 	weight := 1
 	isOneClient := r.ClaimedClient() == r.Client && !x.client.Malformed // See locate.
 	if isOneClient && (isPlainSuccess || cause.Kind == outcome.Refusal) {

@@ -49,7 +49,7 @@ func (g *Gateway) settle(x *exchange) {
 		metrics.Fail(cause)
 		failed = true
 	}
-	g.countOutcome(x, metrics, works)
+	g.countOutcome(x, metrics, works, end.Sub(req.Start))
 
 	// The books, the log and the trace.
 	x.record(end)

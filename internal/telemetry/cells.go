@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/telemetry/latency"
 )
 
 // Counter is a number that only grows. Safe for concurrent use.
@@ -81,7 +83,8 @@ type Route struct {
 	target   Target
 
 	abandoned Counter
-	outcomes  [outcomeKinds]atomic.Uint64
+	outcomes  [outcomeKinds]atomic.Uint64 // all but outcome.Served
+	served    latency.Histogram
 
 	Tunnels      Lasting // WebSockets and other tunnels
 	EventStreams Lasting // uses only Out

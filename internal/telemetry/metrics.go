@@ -22,7 +22,7 @@ var (
 	httpUnanswered = desc("http_unanswered_total", "Abandoned requests whose client had waited far longer than the route usually takes. Long polls don't count.", "route", "pool")
 	httpImpatient  = desc("http_impatient_client", "Set to 1 while only one client keeps giving up on a route, and other clients get responses on the same paths. Otherwise it is absent.", "route")
 	httpTooMany    = desc("http_too_many_requests_total", "Responses with status 429 or gRPC's RESOURCE_EXHAUSTED, by source: gateway, or an endpoint of the pool.", "route", "pool", "source")
-	httpWait       = desc("http_first_byte_seconds", "50th and 99th percentile of the wait for response headers on this gateway in the last 30 seconds, within 13%.", "route", "percentile")
+	httpWait       = desc("http_first_byte_seconds", "50th and 99th percentile of the served requests' wait for response headers on this gateway in the last 30 seconds, within 13%.", "route", "percentile")
 	latencyTarget  = desc("latency_target_requests_total", "Requests that had a latency target, by result: met, missed (late or failed), or refused (shed, or rejected by the pool's queue).", "route", "result")
 	grpcResponses  = desc("grpc_responses_total", "gRPC calls, by the status returned to the client. Interrupted calls are not counted.", "route", "code")
 	tunnels        = desc("tunnels", "Open WebSockets and other tunnels.", "route")

@@ -29,7 +29,7 @@ func (s sink) responses(t *responses.Table, routes map[string]bool) {
 		recent[key.Route] = recent[key.Route].Plus(r.Recent)
 	}
 	for route, sample := range recent {
-		if v := sample.View(); v != nil && v.Requests > 0 && routes[route] {
+		if v := sample.View(); v != nil && v.P50 > 0 && routes[route] {
 			s.gauge(httpWait, v.P50/1000, route, "50")
 			s.gauge(httpWait, v.P99/1000, route, "99")
 		}

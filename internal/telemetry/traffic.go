@@ -40,7 +40,7 @@ func coarsen(c latency.Counts) (l Latencies) {
 // Traffic counts finished requests.
 type Traffic struct {
 	Requests, ServerErrors uint64
-	Latencies              Latencies
+	Latencies              Latencies            // of the served requests
 	Refusals               map[string]uint64    // by reason
 	Failures               uint64               // as counted by Route.Fail
 	Abandoned              uint64               // as counted by Route.Abandon
@@ -51,8 +51,14 @@ type Traffic struct {
 // outcomeKinds is the number of outcomes.
 const outcomeKinds = outcome.Abandoned + 1
 
-// CountOutcome counts what has become of a request.
-func (r *Route) CountOutcome(o outcome.Outcome) { r.outcomes[o].Add(1) }
+// CountOutcome counts what has become of a request. Its duration counts only if it was served.
+func (r *Route) CountOutcome(o outcome.Outcome, took time.Duration) {
+	if o == outcome.Served {
+		r.served.Observe(took)
+		return
+	}
+	r.outcomes[o].Add(1)
+}
 
 // FollowTraffic returns a function that reports the traffic of all routes since its last call. Calls must not overlap.
 func (h *Hub) FollowTraffic() func() Traffic {
@@ -90,8 +96,9 @@ func (r *Route) traffic() (t Traffic) {
 	for o := range r.outcomes {
 		t.ByOutcome[o] = r.outcomes[o].Load()
 	}
-	t.Durations = r.duration.counts.Read()
-	t.Requests = uint64(t.Durations.Total())
+	t.Durations = r.served.Read()
+	t.ByOutcome[outcome.Served] = uint64(t.Durations.Total())
+	t.Requests = uint64(r.duration.counts.Read().Total())
 	return t
 }
 

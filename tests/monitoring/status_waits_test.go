@@ -46,24 +46,28 @@ func TestAbandonedRequestsAreNotServed(t *testing.T) {
 
 func TestAnyGatewayShowsTheFleetsWaits(t *testing.T) {
 	t.Parallel()
-	up := harness.Serve(t, func(w http.ResponseWriter, _ *http.Request) {
+	up := harness.Serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/throttled" { // This response must not count in the times.
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
 		time.Sleep(1100 * time.Millisecond)
-		w.WriteHeader(http.StatusTooManyRequests)
 	})
 	f := harness.StartFleetOf(t, nil, strings.Replace(harness.FleetConfig, "respond: {body: ok}", "pool: up", 1)+`
 pools: [{name: up, endpoints: [{address: "`+up.Addr+`"}]}]
-policies: [{name: once, limit: 1, window: 1h, scope: local}]
+policies: [{name: twice, limit: 2, window: 1h, scope: local}]
 `, harness.Bin, harness.Bin)
 	busy, idle := f.Nodes[0], f.Nodes[1]
 	began := time.Now()
 	harness.Fetch(t, "GET", busy.URL("/"), "")
 	took := 1000 * time.Since(began).Seconds()
+	harness.Fetch(t, "GET", busy.URL("/throttled"), "")
 	harness.Fetch(t, "GET", busy.URL("/"), "")
 	harness.Fetch(t, "GET", busy.URL("/"), "")
 	harness.Eventually(t, 20*time.Second, "the other gateway knows", func() bool { return recent(idle, "routes").Limited == 2 })
 	for _, list := range []string{"routes", "pools"} {
 		v := recent(idle, list)
-		if v.Throttled != 1 || v.Server < 1100 || v.Server > took || v.Queue+v.Limits > 0 || math.Abs(v.P99/v.Server-1) > 0.13 {
+		if v.Throttled != 1 || v.Server < 1100 || v.Server > took || v.Queue+v.Limits > 0 || math.Abs(v.P50/v.Server-1) > 0.13 {
 			t.Errorf("%s, after a request of %.0f ms: %+v", list, took, v)
 		}
 	}

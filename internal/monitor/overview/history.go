@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"weir/gateway/verdict"
 	"weir/internal/telemetry"
 	"weir/internal/telemetry/latency"
 	"weir/internal/telemetry/outcome"
@@ -16,7 +15,7 @@ import (
 type counts struct {
 	Served, Limited, NoRoom, Refused, Failed, Abandoned uint64
 
-	Durations latency.Counts
+	Durations latency.Counts      // of the served requests
 	Latencies telemetry.Latencies // the same in wider buckets, which 0.9.0 reads
 }
 
@@ -51,13 +50,6 @@ type recorder struct {
 }
 
 func (r *recorder) record(t telemetry.Traffic, now time.Time) {
-	refused := func(reasons ...verdict.Reason) (n uint64) {
-		for _, reason := range reasons {
-			n += t.Refusals[reason.String()]
-		}
-		return n
-	}
-	less := func(a, b uint64) uint64 { return a - min(a, b) }
 	c := counts{
 		Served:    t.ByOutcome[outcome.Served],
 		Limited:   t.ByOutcome[outcome.Limited],
@@ -65,13 +57,8 @@ func (r *recorder) record(t telemetry.Traffic, now time.Time) {
 		Refused:   t.ByOutcome[outcome.Refused],
 		Failed:    t.ByOutcome[outcome.Failed],
 		Abandoned: t.ByOutcome[outcome.Abandoned],
-	}
-
-	// A flood of instant refusals would hide how long the other requests take. They are taken to be the fastest.
-	instant := refused(verdict.Limited, verdict.Paused, verdict.QueueFull, verdict.Shed)
-	c.Durations = t.Durations.WithoutShortest(float64(instant))
-	for i, n := range t.Latencies {
-		c.Latencies[i], instant = less(n, instant), less(instant, n)
+		Durations: t.Durations,
+		Latencies: t.Latencies,
 	}
 	r.steps[stepAt(now)] = r.steps[stepAt(now)].plus(c)
 	r.steps.trim(now)
@@ -108,8 +95,8 @@ type History struct {
 	Refused     []float64  `json:"refused" doc:"Requests per second that weir refused for another reason, such as a missing route or wrong credentials, for each time step, oldest first."`
 	Failed      []float64  `json:"failed" doc:"Failed requests per second for each time step, oldest first."`
 	Abandoned   []float64  `json:"abandoned" doc:"Requests per second whose client left before the response began, for each time step, oldest first."`
-	P50         []*float64 `json:"p50_ms" doc:"The median latency for each time step, in milliseconds. Null for steps without requests."`
-	P99         []*float64 `json:"p99_ms" doc:"The 99th percentile latency for each time step, in milliseconds. Null for steps without requests."`
+	P50         []*float64 `json:"p50_ms" doc:"The median latency of served requests for each time step, in milliseconds. Null for steps without any."`
+	P99         []*float64 `json:"p99_ms" doc:"The 99th percentile of that latency for each time step, in milliseconds. Null for steps without served requests."`
 }
 
 // History returns the fleet's last 15 minutes.

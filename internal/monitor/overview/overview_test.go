@@ -33,8 +33,9 @@ func TestHistoryAddsUpCompleteSteps(t *testing.T) {
 	for range 5 {
 		hub.Route("r").Observe(telemetry.GET, 200, 70*time.Millisecond, 0, 0)
 		hub.Route("r").Observe(telemetry.GET, 500, 70*time.Millisecond, 0, 0)
-		for _, o := range []outcome.Outcome{outcome.Served, outcome.Failed, outcome.Limited, outcome.NoRoom} {
-			hub.Route("r").CountOutcome(o)
+		hub.Route("r").CountOutcome(outcome.Served, 70*time.Millisecond)
+		for _, o := range []outcome.Outcome{outcome.Failed, outcome.Limited, outcome.NoRoom} {
+			hub.Route("r").CountOutcome(o, 20*time.Millisecond)
 		}
 		for status, reason := range map[int]string{429: "limited", 503: "shed"} {
 			hub.Route("r").Observe(telemetry.GET, status, 0, 0, 0)

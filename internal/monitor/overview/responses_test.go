@@ -41,15 +41,15 @@ func TestHistoryShowsAbandonedRequests(t *testing.T) {
 	for range 5 {
 		hub.Route("r").Observe(telemetry.GET, 499, 10100*time.Millisecond, 0, 0)
 		hub.Route("r").Abandon()
-		hub.Route("r").CountOutcome(outcome.Abandoned)
+		hub.Route("r").CountOutcome(outcome.Abandoned, 10100*time.Millisecond)
 	}
 	own := recorder{steps: series{}}
 	own.record(hub.FollowTraffic()(), noon)
 	gateways := map[string]*traffic{"a": {Steps: own.steps}}
 	h := history(answers[traffic]{current: gateways}, noon)
-	expect(t, "[0] [1] 11250", h.Served, h.Abandoned, *h.P99[0])
+	expect(t, "[0] [1] <nil>", h.Served, h.Abandoned, h.P99[0])
 
 	gateways["older"] = &traffic{Steps: series{stepAt(noon): {Served: 995, Latencies: telemetry.Latencies{995}}}}
 	h = history(answers[traffic]{current: gateways}, noon)
-	expect(t, "[199] [1] 0.05", h.Served, h.Abandoned, *h.P99[0])
+	expect(t, "[199] [1] 0.049", h.Served, h.Abandoned, *h.P99[0])
 }

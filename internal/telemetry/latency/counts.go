@@ -72,18 +72,6 @@ func (c Counts) UpTo(d time.Duration) (n float64) {
 	return n
 }
 
-// WithoutShortest returns c without its n shortest durations.
-func (c Counts) WithoutShortest(n float64) (rest Counts) {
-	for _, b := range c {
-		removed := min(n, b.N)
-		n -= removed
-		if removed < b.N {
-			rest = append(rest, bin{Bucket: b.Bucket, N: b.N - removed})
-		}
-	}
-	return rest
-}
-
 // Quantile returns the duration that the share q of all durations doesn't exceed, or 0 if there are none.
 func (c Counts) Quantile(q float64) time.Duration {
 	rank := q * c.Total()

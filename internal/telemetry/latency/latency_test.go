@@ -18,9 +18,7 @@ func TestQuantilesAreClose(t *testing.T) {
 			halves[i%2].Observe(all[i])
 		}
 		slices.Sort(all)
-		skipped := rapid.IntRange(0, len(all)-1).Draw(t, "skipped")
-		all = all[skipped:]
-		sum := halves[0].Read().Plus(halves[1].Read(), 1).WithoutShortest(float64(skipped))
+		sum := halves[0].Read().Plus(halves[1].Read(), 1)
 		for _, q := range []float64{0.5, 0.99} {
 			want := all[int(math.Ceil(q*float64(len(all))))-1]
 			if got := sum.Quantile(q); math.Abs(float64(got)/float64(want)-1) > 0.13 {

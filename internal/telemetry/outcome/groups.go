@@ -86,7 +86,7 @@ func (j *Judge) Groups() (all []GroupReport) {
 				Requests: g.served.requests + g.failed.requests + g.refused.requests,
 				Failed:   g.failed.requests,
 				Refused:  g.refused.requests,
-				Waits:    g.answers.Plus(g.others, 1),
+				Waits:    g.answers,
 			})
 		}
 	}

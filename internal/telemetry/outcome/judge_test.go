@@ -306,8 +306,8 @@ func TestSamplesAreBoundedAndMerge(t *testing.T) {
 func TestGroupsCoverHalfAMinuteAndIdlePlacesGo(t *testing.T) {
 	r := newRig()
 	r.run(20, served(2, 1), failed(1, 1), refused("limited", 3, 1), refused("no_route", 1, 1))
-	if got := r.Groups(); len(got) != 1 || got[0].Requests != 36 || got[0].Failed != 6 || got[0].Refused != 18 || got[0].Waits.Total() != 18 {
-		t.Errorf("got %+v, want 36 requests, of which 6 failed, 18 were refused and 18 timed", got)
+	if got := r.Groups(); len(got) != 1 || got[0].Requests != 36 || got[0].Failed != 6 || got[0].Refused != 18 || got[0].Waits.Total() != 12 {
+		t.Errorf("got %+v, want 36 requests, of which 6 failed, 18 were refused and the 12 served ones timed", got)
 	}
 	r.run(2 * memorySteps)
 	if len(r.watches)+len(r.Groups()) > 0 {

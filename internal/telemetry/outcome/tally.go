@@ -37,7 +37,7 @@ type counts struct {
 
 type groupTally struct {
 	served, failed, refused clients
-	answers, others         latency.Counts // waits of the served requests, and of the failed ones
+	answers                 latency.Counts // waits of the served requests
 	answered                twoCallers     // callers that the application has served; merge leaves it out
 }
 
@@ -102,7 +102,6 @@ func (t *tally) add(e *Event) {
 }
 
 func (g *groupTally) add(e *Event) {
-	waits := &g.others
 	switch e.Kind {
 	case Refusal:
 		g.refused.add(e.Address, e.Weight)
@@ -110,13 +109,12 @@ func (g *groupTally) add(e *Event) {
 		g.failed.add(e.Caller, e.Weight)
 	default:
 		g.served.add(e.Address, e.Weight)
-		waits = &g.answers
+		if e.Wait > 0 {
+			latency.Add(&g.answers, e.Wait, e.Weight)
+		}
 		if e.ShowsWork {
 			g.answered.add(e.Caller)
 		}
-	}
-	if e.Wait > 0 {
-		latency.Add(waits, e.Wait, e.Weight)
 	}
 }
 
@@ -135,7 +133,6 @@ func (g *groupTally) merge(h *groupTally) {
 	g.failed.merge(h.failed)
 	g.refused.merge(h.refused)
 	g.answers = g.answers.Plus(h.answers, 1)
-	g.others = g.others.Plus(h.others, 1)
 }
 
 // record is one step of the places that are judged together.

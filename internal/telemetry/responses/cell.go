@@ -71,11 +71,11 @@ func (c *Cell) Observe(e Ending, w Wait) {
 		c.current.CompareAndSwap(nil, new(counters))
 	}
 	n := c.current.Load()
-	if e == Answered {
-		n.answers.Observe(w.total())
-	} else {
+	if e != Answered {
 		n.others.Observe(w.total())
+		return
 	}
+	n.answers.Observe(w.total())
 	addTime(&n.auth, w.Auth)
 	addTime(&n.limits, w.Limits)
 	addTime(&n.queue, w.Queue)

@@ -42,7 +42,7 @@ type Sample struct {
 	Totals
 	Answers latency.Counts // waits of the answered requests
 	Others  latency.Counts // waits of the failed, throttled and overdue ones
-	Spent   Wait           // sum of both
+	Spent   Wait           // sum of the answered requests' waits
 }
 
 // Plus returns the requests of both samples.
@@ -65,14 +65,14 @@ func (s Sample) isEmpty() bool { return s.Totals == Totals{} && len(s.Answers)+l
 // View is a sample as the admin API shows it.
 type View struct {
 	Requests   uint64  `json:"requests" doc:"The number of requests whose wait was measured. It excludes immediate refusals, long polls and early cancellations."`
-	P50        float64 `json:"p50_ms" doc:"The median wait for the response headers, in milliseconds. 0 if no wait was measured."`
+	P50        float64 `json:"p50_ms" doc:"The served requests' median wait for the response headers, in milliseconds. 0 if none was served. The other times are also those of served requests."`
 	P99        float64 `json:"p99_ms" doc:"The 99th percentile of that wait, in milliseconds."`
 	Auth       float64 `json:"auth_ms" doc:"The mean time spent on authentication, in milliseconds."`
 	Limits     float64 `json:"limits_ms" doc:"The mean wait for rate limits, including calls to other gateways and Redis, in milliseconds."`
 	Queue      float64 `json:"queue_ms" doc:"The mean wait in the pool's queue, in milliseconds."`
 	Server     float64 `json:"server_ms" doc:"The mean wait for the server, including connecting and retries, in milliseconds."`
 	Abandoned  uint64  `json:"abandoned" doc:"The number of requests whose client left before the response began."`
-	Unanswered uint64  `json:"unanswered" doc:"The number of abandoned requests whose client had waited far longer than usual. Their waits count in the percentiles."`
+	Unanswered uint64  `json:"unanswered" doc:"The number of abandoned requests whose client had waited far longer than usual."`
 	Limited    uint64  `json:"gateway_429" doc:"The number of 429 responses from weir."`
 	Throttled  uint64  `json:"endpoint_429" doc:"The number of 429 responses from the application."`
 	Failed     uint64  `json:"failed" doc:"The number of requests that got a server error, or whose response didn't end."`
@@ -84,12 +84,11 @@ func (s Sample) View() *View {
 	if s.isEmpty() {
 		return nil
 	}
-	waits := s.Answers.Plus(s.Others, 1)
-	n := time.Duration(max(1, waits.Total()))
+	n := time.Duration(max(1, s.Answers.Total()))
 	return &View{
-		Requests:   uint64(waits.Total()),
-		P50:        millis(waits.Quantile(0.5)),
-		P99:        millis(waits.Quantile(0.99)),
+		Requests:   uint64(s.timed()),
+		P50:        millis(s.Answers.Quantile(0.5)),
+		P99:        millis(s.Answers.Quantile(0.99)),
 		Auth:       millis(s.Spent.Auth / n),
 		Limits:     millis(s.Spent.Limits / n),
 		Queue:      millis(s.Spent.Queue / n),

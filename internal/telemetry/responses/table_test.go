@@ -119,7 +119,7 @@ func TestViewCoversHalfAMinute(t *testing.T) {
 	cell.Observe(Answered, Wait{Limits: 30 * ms, Queue: 60 * ms})
 	cell.Observe(Abandoned, Wait{Server: 9000 * ms})
 	cell.Observe(Abandoned, Wait{Server: ms})
-	want := View{Requests: 3, P50: 90, P99: 9000, Auth: 1, Limits: 10, Queue: 20, Server: 3000, Abandoned: 2, Unanswered: 1, Limited: 1, Throttled: 1}
+	want := View{Requests: 3, P50: 90, P99: 90, Limits: 30, Queue: 60, Abandoned: 2, Unanswered: 1, Limited: 1, Throttled: 1}
 	for range recentSteps {
 		table.Step()
 		if got := table.Reports()[Key{}].Recent.View(); got == nil || *got != want {

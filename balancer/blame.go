@@ -178,12 +178,30 @@ func (l *Lease) blame(o Outcome, now mono.Time) (why string) {
 		l.blamed = false
 	case l.trial && v.passive.enabled():
 		l.blamed = true
-		return cmp.Or(e.judge(now), "a trial request failed after the last ejection")
+		return withCause(cmp.Or(e.judge(now), "a trial request failed after the last ejection"), o)
 	default:
 		l.blamed = e.breaker.State() == BreakerStateHalfOpen || v.failsAlone(e, ambiguous, now)
 	}
 	if !l.blamed {
 		return ""
 	}
-	return e.judge(now)
+	return withCause(e.judge(now), o)
+}
+
+// failureCauses says what has gone wrong in an attempt. A Success that is blamed is a 5xx.
+var failureCauses = map[Outcome]string{
+	Success:     "a server error",
+	Failure:     "an error response",
+	Fault:       "a broken connection or response",
+	Late:        "a timeout",
+	Unreachable: "a failed connection",
+	Abandoned:   "no response before the client left",
+}
+
+// withCause adds the last failure to the reason for an ejection, which may be "".
+func withCause(why string, last Outcome) string {
+	if why == "" {
+		return ""
+	}
+	return why + " (last: " + failureCauses[last] + ")"
 }

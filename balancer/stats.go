@@ -110,7 +110,7 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 		return e.whyEjected, max(until, e.ejectEnd)
 	case e.resting:
 		return "the endpoint asked the gateway to back off", max(until, e.restEnd)
-	case e.awaitsTrial(e.pool.hooks.Now()):
+	case e.isTrialOpen():
 		return e.whyEjected + "; a trial request is waiting for its response", 0
 	case breaker == BreakerStateHalfOpen:
 		return "circuit breaker is half-open and allows only trial requests", 0
@@ -118,6 +118,8 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 		return "circuit breaker opened after failed connections", until
 	case breaker == BreakerStateOpen:
 		return "circuit breaker opened after failed requests", until
+	case e.isUnproven(e.pool.hooks.Now()):
+		return e.whyEjected + "; no request has succeeded since", 0
 	}
 	return "", 0
 }

@@ -24,6 +24,8 @@ const (
 	briefCountsFor = 15 * time.Second
 	// deadAfter is how many failures in a row show that an endpoint which doesn't respond is down, even if it has no breaker.
 	deadAfter = 5
+	// unprovenFor is how long an idle endpoint counts as recovering after an ejection. Its error rate covers the same time.
+	unprovenFor = time.Minute
 )
 
 // outage is an endpoint's failures since its last response.
@@ -92,10 +94,20 @@ func (e *Endpoint) verdictLocked(state string) string {
 	switch {
 	case failedLately && (isDead || !isClosed):
 		return VerdictDown
-	case !isClosed:
+	case e.isTrialOpen():
+		return VerdictDown
+	case !isClosed, e.isUnproven(now):
 		return VerdictRecovering
 	}
 	return state
+}
+
+// isTrialOpen reports whether e has not responded since its ejection, and a request is waiting for it.
+func (e *Endpoint) isTrialOpen() bool { return e.onTrial.Load() && e.watch.since.Load() != 0 }
+
+// isUnproven reports whether e has lately returned from an ejection, and has not responded since. It needs the pool's lock.
+func (e *Endpoint) isUnproven(now mono.Time) bool {
+	return e.onTrial.Load() && now.Sub(e.since) < unprovenFor
 }
 
 // IsOut reports whether a verdict means that the endpoint can't serve requests, although the operator wants it to.

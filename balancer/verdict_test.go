@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"strings"
 	"testing"
 
 	"weir/internal/base/mono"
@@ -79,4 +80,30 @@ func TestPoolIsDownUnlessDrained(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestEndpointIsNotHealthyUntilItRespondsAfterAnEjection(t *testing.T) {
+	now := second(5)
+	p := newPool(t, Config{Balance: RoundRobin, Endpoints: hosts(2), Passive: testPassive()}, Hooks{Now: func() mono.Time { return now }})
+	e := member(t, p, 0)
+	fail(e, 5, second(0))
+	expect := func(when, want string) {
+		t.Helper()
+		s := p.Stats().Endpoints[0]
+		if s.Verdict != want || strings.Contains(s.Reason, "in a row (last: ") == (want == "healthy") {
+			t.Errorf("%s: the endpoint is %s (%s), want %s", when, s.Verdict, s.Reason, want)
+		}
+	}
+	expect("after its failures", "ejected")
+	var trial Lease
+	for trial.Endpoint() != e {
+		trial = lease(t, p, 0, nil, now)
+	}
+	expect("before its trial", VerdictRecovering)
+	trial.Begin(7, now)
+	expect("while its trial waits", VerdictDown)
+	now = second(30)
+	expect("while its trial hangs", VerdictDown)
+	served.report(&trial, now)
+	expect("after a response", "healthy")
 }

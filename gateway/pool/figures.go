@@ -56,6 +56,7 @@ func DescribeMissing(missing []MissingGateway) string {
 // EndpointFigures are the figures of a pool's endpoint at one gateway. Gateways send them to each other.
 type EndpointFigures struct {
 	Pool, Name, Address string
+	OutSince            time.Time // start of its trouble, or zero
 	Figures
 }
 
@@ -90,7 +91,7 @@ func (r *Registry) countLeases() (all []EndpointFigures) {
 			figures := e.Figures()
 			figures.InFlight = e.InFlight + e.Tunnels
 			index[[2]string{p.Name, e.Address}] = len(all)
-			all = append(all, EndpointFigures{Pool: p.Name, Name: e.Name, Address: e.Address, Figures: figures})
+			all = append(all, EndpointFigures{Pool: p.Name, Name: e.Name, Address: e.Address, OutSince: e.OutSince(), Figures: figures})
 		}
 	}
 	for e, left := range r.departed.list() {
@@ -116,6 +117,18 @@ func (e *EndpointView) Figures() Figures {
 		EWMAms:   e.EWMAms,
 		Rate1m:   e.Rate1m,
 	}
+}
+
+// OutSince returns when the endpoint began to fail or left rotation, or the zero time.
+func (e *EndpointView) OutSince() time.Time {
+	left, err := time.Parse(time.RFC3339, e.Since)
+	if err != nil || e.State == "healthy" {
+		return e.FailingSince
+	}
+	if !e.FailingSince.IsZero() && e.FailingSince.Before(left) {
+		return e.FailingSince
+	}
+	return left
 }
 
 // noteRemovedPools remembers the endpoints of the pools that next has dropped or replaced.

@@ -86,7 +86,7 @@ type EndpointView struct {
 
 	ServerErrors uint64 `json:"server_errors" doc:"The number of attempts that got a server error which is not counted in failures, such as a 500."`
 
-	Verdict      string    `json:"verdict" doc:"The endpoint's condition in one word. It equals state, unless a healthy endpoint is down (its recent requests have all failed) or recovering (its breaker has not closed yet)."`
+	Verdict      string    `json:"verdict" doc:"The endpoint's condition in one word. It equals state, unless a healthy endpoint is down (its recent requests have all failed) or recovering (its breaker has not closed yet, or it has yet to respond after an ejection)."`
 	FailingSince time.Time `json:"failing_since,omitzero" doc:"When the endpoint began to fail requests. Omitted after a good response, and while it fails its probes."`
 
 	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`

@@ -24,7 +24,7 @@ func (r *statusReport) printPermits(w *table) {
 	}
 	w.block(adaptive, "POOL", "OVERLOAD PROTECTION")
 	w.block(shared, "POOL", "SHARED PERMITS", "IN USE", "WAITING", "GATEWAYS", "COORDINATOR")
-	w.block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS", "WAITING", "SHED/S")
+	w.block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS", "MEAN QUEUE", "SHED/S")
 	if len(adaptive)+len(shared)+len(tenants) > 0 {
 		w.linef("")
 	}

@@ -12,7 +12,7 @@ import (
 type View struct {
 	Known    bool                  `json:"known" doc:"Whether any load signal is being measured. False if no feature depends on load."`
 	Level    float64               `json:"level" doc:"The highest load of any signal, where 1 means full capacity."`
-	Worst    string                `json:"worst,omitempty" doc:"The name of the signal with the highest load."`
+	Worst    string                `json:"worst,omitempty" doc:"The name of the signal with the highest load. It is peers only if no other signal is full."`
 	Pool     string                `json:"worst_pool,omitempty" doc:"The pool with the highest load. Omitted if the highest load is on the gateway itself."`
 	Signals  map[string]SignalView `json:"signals,omitempty" doc:"The load signals, by name. Pool signals show the pool with the highest load."`
 	Peers    int                   `json:"peers_heard" doc:"The number of other gateways that recently reported their load."`
@@ -66,10 +66,11 @@ func (v *View) addUnused(s shaping.Signal, r shaping.Reading) {
 func (v *View) add(l shaping.Load, pool string) {
 	v.Known = v.Known || l.Known
 	if l.Known && l.Level > 0 && round3(l.Level) >= v.Level {
-		v.Worst, v.Pool = l.Worst.String(), pool
+		v.Worst, v.Pool = bottleneck(&l).String(), pool
 	}
 	for s, p := range l.All() {
-		if !p.On || s == shaping.Peers && pool != wholeNode {
+		isMinor := s == shaping.Peers && pool != wholeNode && l.Worst != s // The gateway's own signal stands for it.
+		if !p.On || isMinor {
 			continue
 		}
 		one := SignalView{Value: round3(p.Value), Load: round3(p.Load), Known: p.Known}
@@ -81,6 +82,21 @@ func (v *View) add(l shaping.Load, pool string) {
 			v.Signals[s.String()] = one
 		}
 	}
+}
+
+// bottleneck returns the signal with the highest load. A full signal of this gateway comes before its peers' mean, because
+// that doesn't say what is full.
+func bottleneck(l *shaping.Load) shaping.Signal {
+	if l.Worst != shaping.Peers || l.Own < 1 {
+		return l.Worst
+	}
+	worst, highest := l.Worst, 0.0
+	for s, p := range l.All() {
+		if s != shaping.Peers && p.Known && p.Load > highest {
+			worst, highest = s, p.Load
+		}
+	}
+	return worst
 }
 
 // View returns the pool's load, and what is shed by priority.

@@ -116,7 +116,7 @@ func (d *Dashboard) Routes() []api.Route {
 		api.Show(api.GetHistory, d.board.History),
 		api.Show(api.ListRoutes, d.routes),
 		api.Handle(api.ListPools, func(_ *api.Call, q api.PoolsQuery) ([]pool.View, error) { return d.board.Pools(q.All), nil }),
-		api.Show(api.GetCluster, func() fleet.View { return d.from.Fleet.View(d.board.Configs()) }),
+		api.Show(api.GetCluster, d.board.Cluster),
 		api.Handle(api.ListKeys, d.keys),
 		api.Handle(api.GetSpending, d.spending),
 		api.Handle(api.ResetKey, d.resetKey),

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -19,7 +20,7 @@ func (f *facts) judgeGateways() {
 		members = []fleet.MemberView{{Name: f.node}}
 	}
 	successors := fleet.Successors(members)
-	for _, m := range members {
+	for _, m := range slices.Concat(members, forgotten(members, f.health)) {
 		labels := finding.Labels{"peer": m.Name}
 		if m.Slow && m.State != "dead" {
 			f.add(finding.GatewaySlow, labels, time.Time{},
@@ -40,6 +41,26 @@ func (f *facts) judgeGateways() {
 			f.judgeConfiguration(m.Name)
 		}
 	}
+}
+
+// unreplaced returns the dead members that have no successor.
+func unreplaced(members []fleet.MemberView) []fleet.MemberView {
+	successors := fleet.Successors(members)
+	return slices.DeleteFunc(members, func(m fleet.MemberView) bool { return m.State != "dead" || successors[m.Name] != "" })
+}
+
+// forgotten returns the dead gateways that peers remember, and that members lacks. A gateway that starts learns only of the
+// running ones.
+func forgotten(members []fleet.MemberView, peers map[string]*Health) (dead []fleet.MemberView) {
+	for _, peer := range slices.Sorted(maps.Keys(peers)) {
+		for _, lost := range peers[peer].Lost {
+			isIt := func(m fleet.MemberView) bool { return m.Name == lost.Name }
+			if !slices.ContainsFunc(members, isIt) && !slices.ContainsFunc(dead, isIt) {
+				dead = append(dead, lost)
+			}
+		}
+	}
+	return dead
 }
 
 // judgeConfiguration compares a gateway's store and files with those of the others.

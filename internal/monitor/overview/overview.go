@@ -65,6 +65,7 @@ type Health struct {
 	ReloadError  string
 	ControlStore string // It is the same on gateways that share a store.
 	Conditions   []alerts.Held
+	Lost         []fleet.MemberView // the dead gateways that none has replaced; only between gateways
 
 	// Between gateways, the warnings travel apart from the other conditions, and as texts for 0.9.0.
 	WarningConditions []alerts.Held
@@ -132,7 +133,11 @@ func New(ctx context.Context, from Sources) *Board {
 
 // Run takes samples and answers peers until ctx ends. Call it once the gateway has a configuration.
 func (b *Board) Run(ctx context.Context) {
-	b.health.serve(b.from.Fleet, func() Health { return withPlainWarnings(b.from.Health()) })
+	b.health.serve(b.from.Fleet, func() Health {
+		h := withPlainWarnings(b.from.Health())
+		h.Lost = unreplaced(b.from.Fleet.View(nil).Members)
+		return h
+	})
 	b.traffic.serve(b.from.Fleet, b.shared)
 	b.reports.serve(b.from.Fleet, b.ownReports)
 	b.groups.serve(b.from.Fleet, b.ownGroups)
@@ -195,13 +200,16 @@ func (b *Board) ownKeys() []policy.Activity {
 	})
 }
 
-// Configs returns the Health.Config of each gateway that answers.
-func (b *Board) Configs() map[string]string {
-	all := map[string]string{b.from.Node: b.from.Health().Config}
-	for name, h := range b.health.gather().current {
-		all[name] = h.Config
+// Cluster returns the gateways with the hashes of their configurations. It includes the dead ones that only its peers remember.
+func (b *Board) Cluster() fleet.View {
+	peers := b.health.gather().current
+	configs := map[string]string{b.from.Node: b.from.Health().Config}
+	for name, h := range peers {
+		configs[name] = h.Config
 	}
-	return all
+	v := b.from.Fleet.View(configs)
+	v.Members = append(v.Members, forgotten(v.Members, peers)...)
+	return v
 }
 
 // cached keeps a value for keysFreshFor, or until its version changes.

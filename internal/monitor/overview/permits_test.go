@@ -103,7 +103,7 @@ func TestOnlyAProvenLimitMakesAPoolFull(t *testing.T) {
 
 	queue := pool.QueueView{Limit: 12, Waiting: 40, DelayMS: 300, Overload: &pool.OverloadView{State: "testing"}}
 	s := onePool(queue).status()
-	expect(t, "1 Pool p may be overloaded 40 requests are waiting while weir tests a concurrency limit.\n", s.Level, s.Headline, s.Problems[0].Why)
+	expect(t, "1 Pool p may be overloaded Requests are waiting while weir tests a concurrency limit.\n", s.Level, s.Headline, s.Problems[0].Why)
 
 	queue.Overload.State = "limiting"
 	expect(t, "Pool p is full: 40 requests are waiting", onePool(queue).status().Headline)

@@ -3,11 +3,9 @@ package overview
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"weir/balancer"
 	"weir/internal/base/printable"
 	"weir/internal/telemetry/finding"
 )
@@ -40,43 +38,15 @@ func (f *facts) peersWith(kind *finding.Kind, pool string, long time.Duration) (
 	return nodes
 }
 
-// absences counts a pool's endpoints by their verdicts.
-type absences struct {
-	out, drained, recovering int
-	reason                   string    // why the first one is out
-	since                    time.Time // when the trouble began
-}
-
-func (f *facts) absences(p busyPool) absences {
-	a := absences{since: f.held(f.node, finding.BreakerOpen, p.Name)}
-	for _, e := range p.Endpoints {
-		switch {
-		case e.Verdict == "draining":
-			a.drained++
-		case e.Verdict == balancer.VerdictRecovering:
-			a.recovering++
-		case e.Reason != "":
-			a.out++
-			a.reason = cmp.Or(a.reason, e.Name+": "+e.Reason)
-			a.since = earlier(a.since, e.FailingSince)
-			if began, err := time.Parse(time.RFC3339, e.Since); err == nil && e.State != "healthy" {
-				a.since = earlier(a.since, began)
-			}
-		}
-	}
-	return a
-}
-
 // judgePool adds the worst that can be said about a pool.
 func (f *facts) judgePool(p busyPool) {
 	absent, queue := f.absences(p), f.crowding(p)
 	full := f.held(f.node, finding.PoolFull, p.Name)
 	downAt := f.peersWith(finding.PoolDown, p.Name, 0)
 	openAt := f.peersWith(finding.BreakerOpen, p.Name, 0)
-	lost := printable.Clause(absent.out, "endpoint is unavailable", "endpoints are unavailable")
 	waiting := printable.Clause(queue.waiting, "request is waiting", "requests are waiting")
 
-	labels := finding.Labels{"pool": p.Name, "lost": strconv.Itoa(absent.out), "all": strconv.Itoa(len(p.Endpoints))}
+	labels := finding.Labels{"pool": p.Name}
 	if waiting != "" {
 		labels["waiting"] = ": " + waiting
 	}
@@ -88,6 +58,15 @@ func (f *facts) judgePool(p busyPool) {
 	addAt := func(gateways []string, kind *finding.Kind, why string) {
 		labels["gateways"] = strings.Join(gateways, ", ")
 		add(kind, f.held(gateways[0], kind, p.Name), f.node+" "+why)
+	}
+
+	// If lost endpoints have filled the pool, they lead, and no tenant is blamed.
+	addFull := func(kind *finding.Kind, why string) *entry {
+		if !f.lossFills(p, absent, full) {
+			return add(kind, full, why, queue.flooder, absent.String())
+		}
+		f.addLoss(p, absent)
+		return add(kind, full, why, absent.String())
 	}
 
 	sheds := queue.shedding.total() > 0
@@ -105,24 +84,24 @@ func (f *facts) judgePool(p busyPool) {
 		add(finding.PoolDrained, absent.since, "No endpoints are accepting new requests")
 	case shedsByLoad && p.Queue.Utilization > 0:
 		reported := "The endpoints report a utilization of " + number(100*p.Queue.Utilization) + "%"
-		add(finding.EndpointsOverloaded, full, reported+refusals, queue.flooder, lost)
+		addFull(finding.EndpointsOverloaded, reported+refusals)
 	case shedsByLoad, overflows:
-		add(finding.PoolFull, full, queue.size+refusals, queue.flooder, lost).Level = Serious
+		addFull(finding.PoolFull, queue.size+refusals).Level = Serious
 	case p.Panic:
-		add(finding.PoolInPanic, absent.since, lost, absent.reason)
+		add(finding.PoolInPanic, absent.since, absent.String())
 	case len(downAt) > 0:
 		addAt(downAt, finding.PoolDownElsewhere, "has seen no such failures")
-	case absent.out > 0:
-		add(finding.EndpointsLost, absent.since, absent.reason, waiting)
+	case absent.out > 0 && (len(absent.gateways) == 0 || len(openAt) == 0):
+		f.addLoss(p, absent, waiting)
 	case slowQueue && queue.testing:
-		add(finding.PoolMayBeFull, full, waiting+" while weir tests a concurrency limit")
+		add(finding.PoolMayBeFull, full, "Requests are waiting while weir tests a concurrency limit")
 	case slowQueue, !full.IsZero() && f.now.Sub(full) >= fullFor: // Waiting becomes a problem once clients are refused or give up.
-		add(finding.PoolFull, full, queue.size, queue.flooder)
+		addFull(finding.PoolFull, queue.size)
 	case len(queue.fullAt) > 0:
 		addAt(queue.fullAt, finding.PoolFullElsewhere, "still has capacity")
 	case absent.recovering > 0:
 		trials := printable.Clause(absent.recovering, "endpoint is", "endpoints are") + " accepting trial requests"
-		add(finding.BreakerOpen, absent.since, trials, "A half-open circuit breaker closes after enough requests succeed")
+		add(finding.BreakerOpen, absent.since, trials, "Full traffic resumes after enough requests succeed")
 	case len(openAt) > 0:
 		addAt(openAt, finding.BreakerOpenElsewhere, "has no open breakers for this pool")
 	}

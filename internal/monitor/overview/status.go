@@ -57,7 +57,9 @@ type Problem struct {
 func (b *Board) Status() Status {
 	var health answers[Health]
 	var routes map[string]*reports
+	var servers answers[serverReport]
 	var asking sync.WaitGroup
+	asking.Go(func() { servers = b.servers.gather() })
 	asking.Go(func() { health = b.health.gather() })
 	asking.Go(func() { routes = b.allReports() })
 	others := b.traffic.gather()
@@ -67,6 +69,7 @@ func (b *Board) Status() Status {
 		policies: b.policyRates(others.current), members: b.from.Fleet.View(nil).Members, health: health.current, unreachable: others.unreachable}
 	f.others = others.current
 	f.reports = routes
+	f.servers = newFleetServers(servers.current)
 	f.lowered = b.lowered()
 	f.shortfalls = b.shortfalls()
 	f.departures = b.departures()
@@ -88,6 +91,7 @@ type facts struct {
 	health      map[string]*Health  // by gateway, including node
 	others      map[string]*traffic // by gateway, without node
 	reports     map[string]*reports // by gateway, including node
+	servers     fleetServers        // the other gateways' endpoints
 	unreachable []string
 
 	found []*entry

@@ -10,6 +10,7 @@ const (
 
 var (
 	calledPool = Causes{"pool_full": CalledPool}
+	fullPool   = Causes{"pool_full": CalledPool, "endpoints_lost": "pool"}
 	absentPeer = Causes{"gateway_down": "peer", "gateway_outdated": "peer"}
 )
 
@@ -35,6 +36,10 @@ var (
 		Name: "endpoints_lost", Title: "Pool [{pool}] has lost {lost} of {all} endpoints",
 		Severity: Notice, Area: "pools", Page: "pools/{pool}",
 	})
+	EndpointsLostElsewhere = declare(Kind{
+		Name: "endpoints_lost", If: "gateways", Title: "Pool [{pool}] has lost {lost} of {all} endpoints at {gateways}",
+		Severity: Notice, Area: "pools", Page: "pools/{pool}",
+	})
 	BreakerOpen = declare(Kind{
 		Name: "breaker_open", Title: "Pool [{pool}] is recovering",
 		Severity: Notice, Area: "pools", Page: "pools/{pool}", Alerts: ByDefault, IsFoundByStatus: true,
@@ -53,15 +58,15 @@ var (
 var (
 	PoolFull = declare(Kind{
 		Name: "pool_full", Title: "Pool [{pool}] is full{waiting}",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", Alerts: ByDefault, IsFoundByStatus: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", Alerts: ByDefault, IsFoundByStatus: true, Causes: fullPool,
 	})
 	PoolFullElsewhere = declare(Kind{
 		Name: "pool_full", If: "gateways", Title: "Pool [{pool}] is full at {gateways}",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: fullPool,
 	})
 	PoolMayBeFull = declare(Kind{
 		Name: "pool_full", If: "cause=testing", Title: "Pool [{pool}] may be overloaded",
-		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
+		Severity: Notice, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: fullPool,
 	})
 	ShortWait = declare(Kind{
 		Name: "short_wait", Title: "Pool [{pool}] has shortened the wait in its queue",
@@ -73,7 +78,7 @@ var (
 	})
 	EndpointsOverloaded = declare(Kind{
 		Name: "pool_full", If: "cause=endpoints", Title: "Pool [{pool}] has overloaded endpoints",
-		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: calledPool,
+		Severity: Problem, Area: "pools", Page: "overload/{pool}", IsFoundByStatus: true, Causes: fullPool,
 	})
 	GatewayOverloaded = declare(Kind{
 		Name: "gateway_overloaded", Title: "Gateway [{peer}] is overloaded{signal}",

@@ -151,7 +151,7 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
 
 test-console: deps-console $(CONSOLE)/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
-	cd $(CONSOLE) && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/changes.js test/jobs.js test/billing.js test/edits.js test/actions.js
+	cd $(CONSOLE) && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/changes.js test/jobs.js test/billing.js test/edits.js test/actions.js test/figures.js
 
 test-all: lint bench-instructions ## lint, the count of instructions, and all suites with one summary; run it before a release
 	$(call suites,unit blackbox race-all engines long rehearsal install arm64 kubernetes controller gateway-api)

@@ -133,6 +133,9 @@ interface Key extends Limit {
   reset_after_ms: number;
   rate_1m?: Rate | null;
   spent_1m?: number;
+  recent: { allowed: number; refused: number; seconds: number };
+  burst: number;
+  used_up?: boolean;
   limited_since?: string;
   advice?: string;
   gateways?: number;
@@ -259,6 +262,7 @@ interface Control {
   backend: string;
   health: string;
   leader?: string;
+  members?: string[];
   revision: number;
   warnings: string[] | null;
   gateways: { name: string; health: string; applied: number; misfit_count: number }[];
@@ -443,6 +447,7 @@ type Alert = {
   labels: Record<string, string>;
   severity: string;
   summary: string;
+  gateways: string[] | null;
   began: string;
   ended?: string;
   resolving?: boolean;

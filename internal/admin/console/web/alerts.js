@@ -64,11 +64,18 @@ function cause({ anomaly, policy, pool, route }) {
   return pool ? href('pools', pool) : route && href('routes', route);
 }
 
+/** Makes a sentence of an alert's summary. A name at its start keeps its case. @param {Alert} a */
+function summaryOf({ summary, labels: { cause: _, ...subjects }, gateways }) {
+  const [word] = summary.split(/[:,]? /);
+  const isName = /[^a-z]/.test(word) || [...Object.values(subjects), ...(gateways ?? [])].includes(word);
+  return isName ? summary.replace(/\.?$/, '.') : sentence(summary);
+}
+
 /** @param {Alert} a */
 function alertRow(a) {
   const page = cause(a.labels);
   const quiet = a.ended || a.silenced_by;
-  const summary = prose(sentence(a.summary));
+  const summary = prose(summaryOf(a));
   return t(
     'li',
     { key: a.id },
@@ -113,7 +120,7 @@ const silence = a => ({
   label: 'Silence',
   title: `Silence this ${a.kind} alert`,
   stake: prose(
-    `${sentence(a.summary)} The alert stays in the list. Notifications resume if it is still firing when the silence expires.`,
+    `${summaryOf(a)} The alert stays in the list. Notifications resume if it is still firing when the silence expires.`,
   ),
   fields: [
     {

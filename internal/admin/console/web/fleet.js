@@ -8,20 +8,21 @@ import { loaded, Problems } from './parts.js';
 
 export function Fleet() {
   const cluster = useData('cluster');
+  const control = useData('control');
   return t(
     'div.inner',
-    loaded(cluster, membership),
+    loaded(cluster, value => membership(value, control.value?.members ?? [])),
     h(Problems, { view: 'fleet' }),
     t(
       'div.two.even',
-      t('section.store', t('h2', 'Control store'), loaded(useData('control'), store)),
+      t('section.store', t('h2', 'Control store'), loaded(control, store)),
       cluster.value?.enabled && h(Excess, {}),
     ),
   );
 }
 
-/** @param {Cluster} cluster */
-function membership({ enabled, share, members = [] }) {
+/** @param {Cluster} cluster @param {string[]} expected the Raft members, which count even if no gateway has seen them */
+function membership({ enabled, share, members = [] }, expected) {
   if (!enabled)
     return [
       t('h1', 'Standalone gateway'),
@@ -30,6 +31,8 @@ function membership({ enabled, share, members = [] }) {
   const own = members.find(m => m.self)?.config;
   const differs = (/** @type {Member} */ m) => m.config && m.config !== own;
   const agreeing = members.filter(m => m.state === 'alive' && !differs(m)).length;
+  const missing = expected.filter(id => !members.some(m => m.name === id));
+  const all = members.length + missing.length;
   const heads = [
     t('th', 'Gateway'),
     t('th', 'State'),
@@ -49,17 +52,17 @@ function membership({ enabled, share, members = [] }) {
       t('td.num.rare', num(m.lost_frames)),
     ),
   );
+  const absent = missing.map(id =>
+    t('tr', t('th', name(id, 'key')), t('td.failed', { colSpan: 5 }, 'missing Raft member')),
+  );
   return [
-    t(
-      'h1',
-      members.length > 1 ? `${agreeing} of ${members.length} gateways are in sync` : 'No other gateways are reachable',
-    ),
+    t('h1', all > 1 ? `${agreeing} of ${all} gateways are in sync` : 'No other gateways are reachable'),
     share < 1 &&
       t(
         'p.lead.failed',
         `This gateway can’t reach enough of the other gateways, so it allows only ${percent(share)} of each shared limit.`,
       ),
-    table('members', heads, rows),
+    table('members', heads, [...rows, ...absent]),
   ];
 }
 

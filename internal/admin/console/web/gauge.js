@@ -36,15 +36,29 @@ export const isRate = limit => limit.algorithm !== 'quota' && limit.algorithm !=
 /** @param {Key} key */
 export const refused = key => key.rate_1m?.refused ?? 0;
 
-/** Returns what a key used and what it was refused, as shares of its limit. @param {Key} key */
+/**
+ * Returns what a key used and what it was refused, as shares of its limit. The last minute's counts are scaled down to a
+ * shorter window, but never up. A longer window goes by what is left.
+ * @param {Key} key
+ */
 export function fill(key) {
   if (key.limit === 0) return { used: 1, over: 0 };
-  if (!isRate(key)) return { used: key.remaining === null ? NaN : 1 - key.remaining / key.limit, over: 0 };
-  const allowed = key.rate_1m?.allowed ?? 0;
-  const cost = allowed && key.spent_1m ? key.spent_1m / allowed : 1;
-  const share = (cost * seconds(key.window)) / key.limit / (key.gateways ?? 1); // the rates are sums, and each gateway has the limit
-  return { used: allowed * share, over: refused(key) * share };
+  const spent = key.remaining === null ? NaN : 1 - key.remaining / capacity(key);
+  if (!isRate(key)) return { used: spent, over: 0 };
+  const cost = key.rate_1m?.allowed && key.spent_1m ? key.spent_1m / key.rate_1m.allowed : 1;
+  const scale = isCounted(key) ? 1 : seconds(key.window) / key.recent.seconds;
+  const share = (cost * scale) / key.limit / (key.gateways ?? 1); // the counts are sums, and each gateway has the limit
+  return { used: isByRemainder(key) ? spent : key.recent.allowed * share, over: key.recent.refused * share };
 }
+
+/** Whether a key's use goes by what is left, because its last minute doesn't show it. @param {Key} key */
+export const isByRemainder = key => seconds(key.window) > 60 || !!key.used_up;
+
+/** Whether a key's recent requests cover no more than its window, so they make no rate. @param {Key} key */
+export const isCounted = key => seconds(key.window) >= Math.min(60, key.recent.seconds);
+
+/** Returns the units that a key has after a long pause. @param {Key} key */
+export const capacity = key => (isRate(key) && key.algorithm.endsWith('_bucket') && key.burst) || key.limit;
 
 /** @param {Key} key */
 export const keyGauge = key =>

@@ -21,7 +21,7 @@ export const Now = () => [
     'div.inner.two.now',
     h(Traffic, {}),
     t('section', t('h2', 'Currently limited'), h(Limited, {})),
-    t('section', t('h2', 'Pools', t('span.per', ' on this gateway')), h(PoolList, {})),
+    t('section', t('h2', 'Pools'), h(PoolList, {})),
     t('section.tall', t('h2', 'Quota forecast'), h(Quotas, {})),
     t('section', t('h2', 'Recent changes'), h(LatestChanges, {})),
   ),
@@ -145,7 +145,9 @@ function Limited() {
   const policies = useData('policies').value;
   const reading = useData('keys', 'fleet=true&sort=refused&limit=50');
   const policyOf = (/** @type {Key} */ k) => policies?.find(p => p.name === k.policy);
-  const over = (reading.value ?? []).filter(k => k.limited_since).sort((a, b) => a.mode.localeCompare(b.mode));
+  const over = (reading.value ?? [])
+    .filter(k => k.limited_since || k.used_up)
+    .sort((a, b) => a.mode.localeCompare(b.mode));
   const groups = [...Map.groupBy(over, k => `${policyOf(k)?.dimensions} ${k.key || k.policy}`)].map(
     ([id, keys], rank) => ({ name: id, keys, rank }),
   );

@@ -117,7 +117,7 @@ const queue = (pool, tenants, here) => {
   const { limit, in_flight, waiting } = permitsOf(pool);
   const queued = byPriority((pool.queue?.fleet ?? pool.queue)?.waiting_by_priority ?? {}, num);
   const notes = [
-    pool.problem && t('p', t(`strong.is.level${pool.level}`, pool.problem.text), '. ', prose(pool.problem.why)),
+    pool.problem && problemNote(pool.problem),
     queued && t('p.why', `Waiting by priority: ${queued}.`),
     pauseNote(pool),
     overloadNote(pool),
@@ -140,6 +140,10 @@ const queue = (pool, tenants, here) => {
     notes.length > 0 && t('tr.notes', t('td', { colSpan: 7 }, notes)),
   );
 };
+
+/** Leaves out the title's count of waiters, which is from another moment than the row's. @param {Problem} problem */
+const problemNote = ({ level, title: [subject, rest, prefix], why }) =>
+  t('p', t(`strong.is.level${level}`, prefix, name(subject), ` ${rest.split(':')[0]}`), '. ', prose(why));
 
 /** @param {{pool: Pool, here: boolean}} props */
 const PoolLink = ({ pool, here }) => t('a', { ref: useFocus(here), href: href('pools', pool.name) }, name(pool.name));

@@ -29,5 +29,5 @@ export function pathGroups({ name: route, path_groups: groups }, isOpen) {
   ];
   const summary = t('summary', 'Most failing and slowest paths');
   const details = t('details', { open: isOpen }, summary, table('', heads, groups.map(groupRow)));
-  return t('tr.paths', { key: `${route} paths` }, t('td', { colSpan: 8 }, details));
+  return t('tr.paths', { key: `${route} paths` }, t('td', { colSpan: 7 }, details));
 }

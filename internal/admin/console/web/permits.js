@@ -55,27 +55,28 @@ const heaviestFirst = tenants => {
   return tenants.toSorted((a, b) => weight(b) - weight(a));
 };
 
-/** @param {Tenant[]} tenants */
-export const tenantTable = tenants =>
-  table(
-    'tenants',
-    [
-      t('th', 'Tenant'),
-      t('th.wide', 'Recent work'),
-      ['Share', 'Permits', 'Waiting', 'Shed'].map(label => t('th.num', label)),
-    ],
-    heaviestFirst(tenants).map(tenantRow),
+/** The tenants' numbers are averages, so their waiters are shares. The pool's row has the count. @param {Tenant[]} tenants */
+export function tenantTable(tenants) {
+  const queued = tenants.reduce((sum, tenant) => sum + (tenant.waiting ?? 0), 0);
+  const rows = heaviestFirst(tenants).map(({ name: id, share, permits, waiting = 0, refused = 0 }) =>
+    t(
+      'tr',
+      { key: id },
+      t('th', tenantName(id)),
+      t('td.rare', permits > 0 && gauge({ used: share })),
+      t('td.num', permits > 0 ? percent(share) : '–'),
+      t('td.num.rare', permits > 0 ? num(permits) : '–'),
+      t('td.num', percent(waiting && waiting / queued)),
+      t('td.num', { class: refused > 0 && 'noroom' }, perSecond(refused)),
+    ),
   );
-
-/** @param {Tenant} tenant */
-const tenantRow = ({ name: id, share, permits, waiting = 0, refused = 0 }) =>
-  t(
-    'tr',
-    { key: id },
-    t('th', tenantName(id)),
-    t('td', permits > 0 && gauge({ used: share })),
-    t('td.num', permits > 0 ? percent(share) : '–'),
-    t('td.num', permits > 0 ? num(permits) : '–'),
-    t('td.num', num(waiting)),
-    t('td.num', { class: refused > 0 && 'noroom' }, perSecond(refused)),
-  );
+  const heads = [
+    t('th', 'Tenant'),
+    t('th.wide.rare', 'Recent work'),
+    t('th.num', 'Work'),
+    t('th.num.rare', 'Permits'),
+    t('th.num', 'Queue'),
+    t('th.num', 'Shed'),
+  ];
+  return table('tenants', heads, rows);
+}

@@ -2,13 +2,12 @@
 
 import { useData } from './api.js';
 import { href, name, nothing, t, table } from './el.js';
-import { ms, percent } from './format.js';
+import { ms, num, percent } from './format.js';
 import { DAY, usePeriod } from './history.js';
 import { h } from './lib/preact.js';
 import { Listeners } from './listeners.js';
 import { loaded, Problems, useFirst, useSearch } from './parts.js';
 import { pathGroups } from './pathgroups.js';
-import { usageCells, usageHeads } from './usage.js';
 import { routeWaits } from './waits.js';
 
 const FIRST_ROWS = 60;
@@ -47,6 +46,7 @@ export function Routes({ item }) {
   /** @param {Route} route */
   function row(route) {
     const policies = route.policies ?? [];
+    const day = byRoute.get(route.name) ?? (usage && { requests: 0, refused: 0 });
     return t(
       'tr',
       { key: route.name },
@@ -65,7 +65,8 @@ export function Routes({ item }) {
         policies.length ? links('limits', policies.slice(0, POLICIES)) : t('span.why', 'none'),
         policies.length > POLICIES && ` and ${policies.length - POLICIES} more`,
       ),
-      usageCells(byRoute.get(route.name) ?? (usage ? { requests: 0, refused: 0, errors: 0 } : {})),
+      t('td.num', num(day?.requests)),
+      t('td.num', { class: day?.refused && 'limited' }, num(day?.refused)),
     );
   }
   const heads = [
@@ -74,7 +75,8 @@ export function Routes({ item }) {
     t('th.rare', 'Destination'),
     t('th.rare', 'Guards'),
     t('th.rare', 'Policies'),
-    usageHeads(),
+    t('th.num', 'Admitted'),
+    t('th.num', 'Not admitted'),
   ];
   const content = loaded(useData('routes'), routes => {
     const found = routes.filter(route => [route.name, pattern(route), ...(route.pools ?? [])].some(search.matches));
@@ -86,7 +88,7 @@ export function Routes({ item }) {
   return t(
     'div.inner',
     t('h1', 'Routes'),
-    t('p.why.after', 'Numbers cover all connected gateways. The counts of requests are for the last 24 hours.'),
+    t('p.why.after', 'Numbers cover all connected gateways. Admitted and Not admitted are for the last 24 hours.'),
     h(Problems, { view: 'routes' }),
     t('div.tools', search.field),
     content,

@@ -1,4 +1,4 @@
-// How long do clients wait, where does the time go, and who sent the 429s?
+// How long do served clients wait, where does the time go, and who sent the 429s?
 
 import { t } from './el.js';
 import { ms, num, percent } from './format.js';
@@ -38,7 +38,7 @@ const percentiles = recent => `median ${ms(recent.p50_ms)}, p99\u00a0${ms(recent
 export function routeWaits({ recent, pools }) {
   if (!recent) return t('span.why', '–');
   return [
-    recent.requests > 0 && [percentiles(recent), pools && t('p.why', `time: ${timeSpent(recent)}`)],
+    recent.p50_ms > 0 && [percentiles(recent), pools && t('p.why', `time: ${timeSpent(recent)}`)],
     unserved(recent).map(text => t('p.why', text)),
   ];
 }
@@ -46,7 +46,7 @@ export function routeWaits({ recent, pools }) {
 /** @param {Pool} pool */
 export function poolWaits({ recent }) {
   if (!recent) return undefined;
-  const timed = recent.requests > 0 ? [`${percentiles(recent)} (time: ${timeSpent(recent)})`] : [];
+  const timed = recent.p50_ms > 0 ? [`${percentiles(recent)} (time: ${timeSpent(recent)})`] : [];
   return t(
     'p.why.waits',
     'Last 30 s: ',

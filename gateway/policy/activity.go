@@ -175,7 +175,7 @@ func (s *Set) Refresh(merged []Activity, now mono.Time) (all []Activity) {
 		if v.inStore() {
 			stored, storedAt = append(stored, use{v: v, key: a.Bucket.Hash}), append(storedAt, len(all))
 		} else if !v.sharesRate() {
-			a.setLeft(v.peek(a.Bucket.Hash, 0, now))
+			a.refreshLeft(v, now)
 		}
 		all = append(all, a)
 	}
@@ -210,6 +210,16 @@ func (s *Set) peekStore(uses []use) (ds []limiter.Decision) {
 		}
 	}
 	return ds
+}
+
+// refreshLeft reads what is left of a bucket. Of a rate with owners, a gateway that never saw the key knows nothing, so a lower
+// remainder from another gateway stays.
+func (a *Activity) refreshLeft(v *variant, now mono.Time) {
+	d := v.peek(a.Bucket.Hash, 0, now)
+	mayNotKnow := v.limiter.HasOwners() && !v.policy.Counts() && !v.policy.seats
+	if !mayNotKnow || a.Remaining < 0 || d.Left < int64(a.Remaining) {
+		a.setLeft(d)
+	}
 }
 
 func (a *Activity) setLeft(d limiter.Decision) {

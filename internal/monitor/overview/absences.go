@@ -78,7 +78,7 @@ func (a absences) String() string {
 	if a.out == 0 {
 		return ""
 	}
-	return printable.Clause(a.out, "endpoint is unavailable", "endpoints are unavailable") + " (" + a.reason + ")"
+	return sentences(printable.Clause(a.out, "endpoint is unavailable", "endpoints are unavailable"), a.reason)
 }
 
 // addLoss adds the finding that a pool has lost endpoints.

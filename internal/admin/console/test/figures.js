@@ -20,7 +20,8 @@ async function start() {
     {
       name: 'hangs',
       endpoints: [await upstream(), await upstream(), { address: hungAddress }],
-      health: { passive: { eject: '2s' } },
+      health: { passive: { eject: '1s' } },
+      timeout: { response_header: '4s' },
     },
     {
       name: 'db',
@@ -106,7 +107,7 @@ runCases('figures', start, {
     await see('.state h1', 'has lost 1 of 3 endpoints at gw-1');
     await see('.now tr', /hangs.*2 of 3$/);
     await click('.state h1 a');
-    await see('.server', new RegExp(`${hungAddress}down.*got no response`));
+    await see('.server', new RegExp(`${hungAddress}down.*last: a timeout`));
   },
 
   async 'a dead server leads the overload that it causes'(t) {
@@ -157,6 +158,7 @@ runCases('figures', start, {
       const [key] = await fleet[2].api('keys?policy=hour');
       return key.recent.refused === 0 && key.rate_1m.refused === 0;
     });
+    for (const gateway of fleet) assert.equal((await gateway.api('keys?policy=hour'))[0].remaining, 0);
     await go('now');
     await see('.over li', /paused.*The limit is used up/);
     await go('limits/hour');

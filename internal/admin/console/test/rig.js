@@ -33,7 +33,9 @@ export async function until(what, check) {
 
 // These ports are below those of the Go tests and of outgoing connections.
 // Test files run side by side, so each takes its own range.
-const suite = ['browser.js', 'jobs.js', 'billing.js', 'edits.js', 'actions.js', 'figures.js'].indexOf(basename(process.argv[1]));
+const suite = ['browser.js', 'jobs.js', 'billing.js', 'edits.js', 'actions.js', 'figures.js'].indexOf(
+  basename(process.argv[1]),
+);
 let port = 10100 + (suite + 1) * 450;
 export async function listen(server) {
   const address = `127.0.0.1:${++port}`;

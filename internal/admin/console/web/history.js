@@ -55,7 +55,7 @@ export function UsageChart({ range, where, brief }) {
     });
     const latency = steps.map(row => (row?.requests ? row.duration_ms / row.requests : null));
     const signals = [counted('Admitted', 'served', 'requests'), counted('Not admitted', 'limited', 'refused')];
-    if (!brief || sum('errors')) signals.push(counted('Failed', 'failed', 'errors'));
+    if (!brief || sum('errors')) signals.push(counted('Server errors', 'failed', 'errors'));
     if (!brief)
       signals.push({
         label: 'Mean latency',

@@ -49,10 +49,10 @@ function Busiest({ range, where }) {
   return t('section', t('h2', 'Top usage', t('span.per', ' across all gateways')), content);
 }
 
-export const usageHeads = () => [t('th.num', 'Admitted'), t('th.num', 'Not admitted'), t('th.num.rare', 'Failed')];
+const usageHeads = () => [t('th.num', 'Admitted'), t('th.num', 'Not admitted'), t('th.num.rare', 'Server errors')];
 
 /** @param {Partial<Record<Measure, number>>} usage */
-export const usageCells = ({ requests, refused, errors }) => [
+const usageCells = ({ requests, refused, errors }) => [
   t('td.num', num(requests)),
   t('td.num', { class: refused && 'limited' }, num(refused)),
   t('td.num.rare', { class: errors && 'failed' }, percent(errors && requests ? errors / requests : errors)),

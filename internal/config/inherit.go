@@ -210,6 +210,7 @@ func (b *policySet) take(i int) {
 	}
 	if p.Burst == (Amount{}) {
 		p.Burst = p.Limit
+		p.omitsBurst = true
 	}
 	for j := range p.Overrides {
 		if o := &p.Overrides[j]; o.Burst == (Amount{}) {

@@ -54,6 +54,7 @@ type Policy struct {
 	api bool // it came by the API
 
 	statesPrepaid bool   // Its text has the key prepaid, whether true or false.
+	omitsBurst    bool   // whether Burst is only a copy of Limit
 	differs       uint64 // a bit for each sparse key whose value is not its parent's
 	warning       string // about its scope
 
@@ -185,6 +186,9 @@ func (p *Policy) Warning() (Fault, bool) {
 
 // ScopeWarning returns the message of [Policy.Warning] without its key, or "".
 func (p *Policy) ScopeWarning() string { return p.warning }
+
+// OmitsBurst reports whether the algorithm has a burst, and the policy names none.
+func (p *Policy) OmitsBurst() bool { return p.omitsBurst }
 
 // StatesPrepaid reports whether the policy's text has the key prepaid, whether true or false.
 func (p *Policy) StatesPrepaid() bool { return p.statesPrepaid }

@@ -30,7 +30,7 @@ type Policy struct {
 	Origin
 	Excess *Excess `json:"excess,omitempty" doc:"How far the fleet can exceed the limit. Present only for shared policies."`
 
-	DerivedBursts map[string]any `json:"derived_bursts,omitempty" doc:"The bursts that follow their limits, by the override's condition, or by an empty key for the policy's own. Send it back with the policy. Present only for stored policies."`
+	DerivedBursts map[string]any `json:"derived_bursts,omitempty" doc:"The bursts that follow their limits, by the override's condition, or by an empty key for the policy's own. Send it back with the policy. A policy of the file lists only its own burst."`
 
 	Adaptive *policy.Adaptation `json:"adaptive,omitempty" doc:"The current limit at this gateway. Present only for adaptive policies."`
 }

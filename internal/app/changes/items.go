@@ -24,9 +24,7 @@ func (e *Editor) policies(map[string]string) (api.Items[api.Policy], error) {
 	round := func(units float64) float64 { return math.Round(units*100) / 100 }
 	show := func(r overlay.Resource, origin api.Origin) api.Policy {
 		p := api.Policy{Keys: r.View, Origin: origin, Adaptive: e.gateway.Snapshot().Policies.Adaptation(r.Name)}
-		if r.FromAPI {
-			p.DerivedBursts = e.config.Active().DerivedBursts(r)
-		}
+		p.DerivedBursts = e.config.Active().DerivedBursts(r)
 		if bound, seen, shared := e.gateway.Snapshot().Policies.Excess(r.Name); shared {
 			p.Excess = &api.Excess{Bound: round(bound), Seen: round(seen)}
 		}

@@ -76,3 +76,13 @@ func TestAmendPolicySetsAndRemovesKeys(t *testing.T) {
 	n.refuses(set(`{"mdoe": "off"}`), "mode")
 	n.refuses(set(`{"name": "other"}`), "the name is")
 }
+
+func TestAFilesPolicyTellsWhetherItsBurstFollows(t *testing.T) {
+	n := start(t, onePool+"policies: [{name: follows, limit: 5}, {name: fixed, limit: 5, burst: 5}, {name: none, limit: 5, algorithm: concurrency}]")
+	var got []string
+	for _, r := range n.List(Policy) {
+		text, _ := json.Marshal(n.DerivedBursts(r))
+		got = append(got, string(text))
+	}
+	equal(t, got, `[{"":5} null null]`)
+}

@@ -94,7 +94,10 @@ func compact(keys map[string]json.RawMessage) []byte {
 func listPolicies(conf *config.Config, wanted func(name string) bool) (all []Resource) {
 	for i := range conf.Policies {
 		if p := &conf.Policies[i]; wanted(p.Name) {
-			all = append(all, Resource{Name: p.Name, View: p.View(), FromAPI: p.FromAPI(), inherits: p.Parent != ""})
+			all = append(all, Resource{
+				Name: p.Name, View: p.View(), FromAPI: p.FromAPI(),
+				inherits: p.Parent != "", omitsBurst: p.OmitsBurst(),
+			})
 		}
 	}
 	return all

@@ -2,7 +2,6 @@ package overlay
 
 import (
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 
@@ -69,10 +68,20 @@ type bursts struct {
 
 // DerivedBursts returns the bursts that a stored policy shows but doesn't have written, by the override's condition or by "" for
 // its own. With them, a body that is sent twice or under another name still tells which bursts follow the limit.
+// For a policy of the file, it returns only the policy's own.
 func (l *Layer) DerivedBursts(r Resource) map[string]any {
+	if !r.FromAPI && !r.omitsBurst {
+		return nil
+	}
 	var shown, written bursts
 	view, _ := json.Marshal(r.View) // Views always marshal.
-	err := errors.Join(json.Unmarshal(view, &shown), json.Unmarshal(l.text(Policy.key(r.Name)), &written))
+	if json.Unmarshal(view, &shown) != nil {
+		return nil
+	}
+	if !r.FromAPI {
+		return map[string]any{"": shown.Burst}
+	}
+	err := json.Unmarshal(l.text(Policy.key(r.Name)), &written)
 	if err != nil || len(shown.Overrides) != len(written.Overrides) {
 		return nil
 	}

@@ -20,8 +20,9 @@ type Resource struct {
 	FromAPI bool
 	Misfit  *Misfit
 
-	stored   string
-	inherits bool
+	stored     string
+	inherits   bool
+	omitsBurst bool
 }
 
 // ETag identifies a version. It hashes the stored value, so gateways agree on it whatever their files say. A resource that inherits

@@ -39,7 +39,7 @@ async function start() {
       match: { path: `/${name}/*` },
       pool: name === 'narrow' ? name : 'api',
     })),
-    policies: [{ name: 'filed', routes: ['filed'], algorithm: 'quota', limit: 9, window: 'day' }],
+    policies: [{ name: 'filed', routes: ['filed'], limit: 9, window: '1h' }],
   });
 }
 
@@ -242,6 +242,8 @@ runCases('edits', start, {
     await go('limits/filed');
     await see('.detail h1', 'filed');
     assert.equal(await page.locator('.detail .title button', { hasText: 'Delete' }).count(), 0);
+    await page.locator('.dial .number').first().fill('5');
+    await see('.whatif code', /^limit: 5$/);
     await edit();
     await fill('limit', '');
     await page.keyboard.type('900');

@@ -45,8 +45,8 @@ const shortly = value => {
   return value instanceof Object ? JSON.stringify(value) : String(value ?? '');
 };
 
-/** The API tells this only for a stored policy. @param {Partial<Policy>} p */
-export const burstFollowsLimit = p => (p.source === 'file' ? p.burst === p.limit : '' in (p.derived_bursts ?? {}));
+/** @param {Partial<Policy>} p */
+export const burstFollowsLimit = p => '' in (p.derived_bursts ?? {});
 
 /** @param {Partial<Policy>} p */
 const countsMessages = p => /\.messages\b/.test(p.settle ?? '');

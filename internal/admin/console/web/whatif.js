@@ -48,12 +48,8 @@ export function WhatIf({ policy }) {
     };
   }, [limit, burst, changed]);
 
-  // The file may have a burst that equals its limit, and that burst would not follow.
-  const written = policy.source === 'file' ? trial : typed;
-  const yaml = Object.entries(written)
-    .filter(([, value]) => value)
-    .map(([key, value]) => `${key}: ${value}`)
-    .join(', ');
+  const namesBurst = burst && (typed.burst || !burstFollowsLimit(policy));
+  const yaml = `limit: ${limit}${namesBurst ? `, burst: ${burst}` : ''}`;
   return t(
     'section.whatif',
     t('h2', 'Try a different limit on recent traffic'),

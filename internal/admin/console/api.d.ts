@@ -126,6 +126,7 @@ interface Policy extends Limit {
   excess?: { bound: number; seen: number };
 }
 interface Key extends Limit {
+  currency?: string;
   key: string;
   policy: string;
   limit: number;

@@ -287,6 +287,7 @@ runCases('actions and money', start, {
     await inspect('credit');
     await go('limits/credit');
     await see('.plan-limits tr', 'prepaid1.00 EUR in total');
+    await see('.detail .keys li', /cora2\.00 EUR of [\d.]+ EUR in total/);
   },
 
   async 'two keys with one name have different dialogs'() {

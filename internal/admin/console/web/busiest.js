@@ -4,7 +4,7 @@ import { useData } from './api.js';
 import { act } from './dialog.js';
 import { href, keyName, nothing, prose, t } from './el.js';
 import { ExplainLink } from './explainlink.js';
-import { allowance, count, num } from './format.js';
+import { allowance, count, num, worth } from './format.js';
 import { capacity, fill, isByRemainder, isCounted, isRate, keyGauge, refused } from './gauge.js';
 import { customerOf, KeyActions, reset } from './keyactions.js';
 import { useState } from './lib/hooks.js';
@@ -16,7 +16,7 @@ export function Keys({ policy }) {
   const [length, setLength] = useState(4);
   const resettable = policy.algorithm !== 'concurrency'; // seats are freed only by their requests
   const reading = useData('keys', `fleet=true&policy=${encodeURIComponent(policy.name)}&limit=50`);
-  const named = (reading.value ?? []).map(k => ({ ...k, name: `${k.key} ${k.limit}` }));
+  const named = (reading.value ?? []).map(k => ({ ...k, currency: policy.currency, name: `${k.key} ${k.limit}` }));
   const keys = useOrder(named, '.detail .keys', (a, b) => refused(b) - refused(a) || fill(b).used - fill(a).used);
   const rows = keys.slice(0, length).map(k => {
     const customer = customerOf(policy.dimensions, k.key);
@@ -60,5 +60,5 @@ function spending(key) {
   if (over) return `${rate(used + over)} requested, ${rate(used)} allowed${where}`;
   if (isByRemainder(key) && capacity(key) !== key.limit)
     return `${num(used * capacity(key))} of a burst of ${num(capacity(key))}${where}`;
-  return `${num(used * key.limit)} of ${allowance(key)}${where}`;
+  return `${worth(used * key.limit, key.currency, num)} of ${allowance(key)}${where}`;
 }

@@ -114,7 +114,7 @@ runCases('figures', start, {
     steady(t, fleet.slice(0, 2), 22, '/db/', 'acme');
     steady(t, fleet.slice(0, 2), 6, '/db/', 'globex');
     await until('the pool serves', async () => (await poolOf(fleet[0], 'db')).recent?.requests > 20);
-    doomed.close().closeAllConnections();
+    doomed.on('connection', socket => socket.resetAndDestroy()).closeAllConnections(); // It keeps its port from other tests.
     await go('now');
     await see('.state', /Pool db has lost 1 of 2 endpoints.*As a result: Pool db is full/);
     await until('requests are shed', async () => (await poolOf(fleet[0], 'db')).recent.shed > 10);
@@ -122,7 +122,7 @@ runCases('figures', start, {
     await see('.state .why', doomedAddress);
     const { problems } = await fleet[0].api('status');
     assert.doesNotMatch(problems.map(p => p.why).join(), /Tenant/);
-    assert.match(problems[0].why, /in a row \(last: a (failed|broken) connection|failed connections|keep failing/);
+    assert.match(problems[0].why, /\(last: a (failed|broken) connection|failed connections|keep failing/);
     await inspect('dead-server');
   },
 

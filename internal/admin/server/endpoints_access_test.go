@@ -62,6 +62,7 @@ func TestRolesOfEndpoints(t *testing.T) {
 		{"GET /api/v1/metrics", "", "", 401, 200},
 		{"GET /api/v1/backpressure", "", "", 401, 200},
 		{"POST /api/v1/backpressure", "{}", asJSON, 401, 403},
+		{"PATCH /api/v1/backpressure", `{"set":{"load_threshold":0.5}}`, asJSON, 401, 403},
 		{"DELETE /api/v1/backpressure", "", "", 401, 403},
 		{"DELETE /api/v1/cache?tag=a", "", "", 401, 403},
 		{"GET /api/v1/metrics?key=user:1", "", "", 401, 200},

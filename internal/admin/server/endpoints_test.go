@@ -249,7 +249,7 @@ func TestAnswers(t *testing.T) {
 	f("GET /livez", "", "", "ok")
 	f("GET /readyz", "", "", "ready")
 	f("GET /metrics", "", "", "weir_up 1")
-	f("GET /", "", "", "DELETE /api/v1/backpressure GET /api/v1/backpressure POST /api/v1/backpressure DELETE /api/v1/cache GET /api/v1/changes")
+	f("GET /", "", "", "DELETE /api/v1/backpressure GET /api/v1/backpressure PATCH /api/v1/backpressure POST /api/v1/backpressure DELETE /api/v1/cache GET /api/v1/changes")
 	f("GET /api/v1/routes", "", "", `[ "v1" ]`)
 	f("GET /api/v1/pools", "", "", `{ "api": 2 }`)
 	f("GET /api/v1/cluster", "", "", `{ "nodes": 3 }`)

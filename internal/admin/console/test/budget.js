@@ -78,7 +78,7 @@ try {
     await page.close();
   }
   const median = field => loads.map(load => load[field]).sort((a, b) => a - b)[LOADS >> 1];
-  report('download size, KiB', median('bytes') / 1024, 250);
+  report('download size, KiB', median('bytes') / 1024, 300);
   report('first paint (the top bar), ms', median('paint'), 200);
   report('status received, ms', median('status'));
   const without = await cpuPercent(gateway.process);

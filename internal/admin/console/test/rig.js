@@ -33,7 +33,7 @@ export async function until(what, check) {
 
 // These ports are below those of the Go tests and of outgoing connections.
 // Test files run side by side, so each takes its own range.
-const suite = ['browser.js', 'jobs.js', 'billing.js', 'edits.js', 'actions.js', 'figures.js'].indexOf(
+const suite = ['browser.js', 'jobs.js', 'billing.js', 'edits.js', 'actions.js', 'figures.js', 'changes.js'].indexOf(
   basename(process.argv[1]),
 );
 let port = 10100 + (suite + 1) * 450;

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 
 	"weir/internal/config"
 	"weir/internal/config/resolved"
@@ -68,20 +69,29 @@ func heirsOf(changes []control.Change, conf *config.Config) (keys []string) {
 	return keys
 }
 
-// activeViews returns what conf has for the wanted keys, as the API shows it.
-func activeViews(conf *config.Config, isWanted map[string]bool) map[string]any {
-	views := map[string]any{}
+// activeView is what a configuration has for an entry, as decoded JSON.
+type activeView struct {
+	actual any
+	shown  any // without secrets, and with the file's variables as they are written
+}
+
+// activeViews returns what conf has for the wanted keys.
+func activeViews(conf *config.Config, isWanted map[string]bool) map[string]*activeView {
+	views := map[string]*activeView{}
+	secrets := sync.OnceValue(conf.Secrets)
+	hide := func(view any) any { return secrets().View(view) }
 	for _, spec := range kinds {
 		if spec.list == nil {
 			continue
 		}
 		for _, r := range spec.list(conf, func(name string) bool { return isWanted[spec.prefix.key(name)] }) {
-			views[spec.prefix.key(r.Name)] = r.View
+			views[spec.prefix.key(r.Name)] = &activeView{actual: decodeView(r.View), shown: decodeView(hide(r.View))}
 		}
 	}
 	for key := range isWanted {
 		if kind, name := split(key); kind == Backpressure {
-			views[key] = activeBackpressure(conf, name)
+			actual := activeBackpressure(conf, name, func(view any) any { return view })
+			views[key] = &activeView{actual: actual, shown: activeBackpressure(conf, name, hide)}
 		}
 	}
 	return views
@@ -91,8 +101,8 @@ func activeViews(conf *config.Config, isWanted map[string]bool) map[string]any {
 const sheddingKey = "load_shedding"
 
 // activeBackpressure returns one key of the backpressure section, with its defaults if it is absent, and auto where that applies.
-func activeBackpressure(conf *config.Config, name string) any {
-	section := decodeView(viewBackpressure(conf)).(map[string]any)
+func activeBackpressure(conf *config.Config, name string, filter func(view any) any) any {
+	section := decodeView(filter(viewBackpressure(conf))).(map[string]any)
 	if name == sheddingKey && section[name] == nil {
 		return "off"
 	}
@@ -102,7 +112,7 @@ func activeBackpressure(conf *config.Config, name string) any {
 			return nil
 		}
 		conf = withDefaults
-		section = decodeView(viewBackpressure(conf)).(map[string]any)
+		section = decodeView(filter(viewBackpressure(conf))).(map[string]any)
 	}
 	if group, isGroup := section[name].(map[string]any); isGroup {
 		for path := range resolved.AutoPressureKeys(conf) {
@@ -124,16 +134,26 @@ func decodeView(view any) (decoded any) {
 }
 
 // diffViews compares the active views of a changed entry.
-func (l *Layer) diffViews(ch control.Change, before, after any) []Difference {
-	path := pathOf(ch.Key)
-	if isOff, wasOff := after == any("off"), before == any("off"); ch.Key == Backpressure.key(sheddingKey) && isOff != wasOff {
+func (l *Layer) diffViews(ch control.Change, before, after *activeView) []Difference {
+	wasOff, isOff := before.actual == any("off"), after.actual == any("off")
+	if ch.Key == Backpressure.key(sheddingKey) && isOff != wasOff {
 		return l.diffOfShedding(ch, isOff)
 	}
-	was, now := map[string]any{}, map[string]any{}
-	flatten(was, path, decodeView(before))
-	flatten(now, path, decodeView(after))
-	text, _ := json.Marshal([]any{before, after})
-	return differences(was, now, seal.Sealed(ch.Old) || seal.Sealed(ch.New) || l.Base.HoldsSecret(text))
+	values := func(view any) map[string]any {
+		flat := map[string]any{}
+		flatten(flat, pathOf(ch.Key), view)
+		return flat
+	}
+	all := differences(values(before.actual), values(after.actual), false)
+	was, now := values(before.shown), values(after.shown)
+	isSealed := seal.Sealed(ch.Old) || seal.Sealed(ch.New)
+	for i, d := range all {
+		all[i].Old, all[i].New = was[d.Path], now[d.Path]
+		if isSealed {
+			all[i].Old, all[i].New = config.Redact(d.Path, was[d.Path]), config.Redact(d.Path, now[d.Path])
+		}
+	}
+	return all
 }
 
 // diffOfShedding describes turning load shedding off, or turning it on with the keys that are written.
@@ -156,4 +176,3 @@ func (l *Layer) diffOfEntry(ch control.Change) []Difference {
 	}
 	return l.diff(ch.Key, ch.Old, ch.New)
 }
-

@@ -2,7 +2,10 @@ package overlay
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"weir/internal/config"
 )
 
 // shows commits an edit, and checks its diff in the plan and in the history.
@@ -73,4 +76,25 @@ plans: [{name: gold, limits: {p: {limit: 10}}}]`)
 	f("gold", "q", "7")
 	f("", "p", "<nil>")
 	f("gold", "gone", "<nil>")
+}
+
+func TestDiffShowsNoSecret(t *testing.T) {
+	const text = `listeners: [{name: web, address: '127.0.0.1:0'}]
+dimensions: [{name: tenant, from: 'header:x-tenant'}, {name: token, from: 'header:x-token', secret: true}]
+backpressure: {queue: {by: tenant, weights: [{value: "${VIP}", weight: 3}]}}`
+	conf, err := config.Parse("f.yaml", []byte(text), func(name string) (string, bool) { return "hush-hush", name == "VIP" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := start(t, plain)
+	a.Layer = New(conf, a.store.State(), nodeSecret, nil)
+	a.shows(setBackpressure(`{"queue": {}}`),
+		`[{backpressure.queue.by tenant } {backpressure.queue.weights[0].value ${VIP} <nil>} {backpressure.queue.weights[0].weight 3 <nil>}]`)
+	a.do(put("p", `{limit: 1, when: 'token == "hush-1"'}`))
+	a.do(put("c", `{parent: p}`))
+	diff := fmt.Sprint(a.do(put("p", `{limit: 1, when: 'token == "hush-2"'}`)).Diff)
+	contains(t, diff, "policies.p.when")
+	if strings.Contains(diff, "hush") {
+		t.Errorf("the diff shows a secret: %s", diff)
+	}
 }

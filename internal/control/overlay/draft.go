@@ -20,13 +20,13 @@ var (
 
 // Draft collects the edits of one commit.
 type Draft struct {
-	l        *Layer
-	texts    texts
-	asSent   texts             // originals of the texts that kindSpec.complete has rewritten
-	files    map[string]string // what faults call a text, by its label
-	secret   map[string]bool   // keys that must be sealed whatever the file says
-	posted   object            // the body of SetBackpressure, or nil
-	faults   config.Faults     // of the files that were left out
+	l      *Layer
+	texts  texts
+	asSent texts             // originals of the texts that kindSpec.complete has rewritten
+	files  map[string]string // what faults call a text, by its label
+	secret map[string]bool   // keys that must be sealed whatever the file says
+	posted object            // the body of SetBackpressure, or nil
+	faults config.Faults     // of the files that were left out
 
 	undoing     UndoOptions
 	customers   map[string]string // stored values of customers and keys, which are no part of the configuration

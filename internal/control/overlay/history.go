@@ -47,7 +47,8 @@ func (l *Layer) describe(c *control.Commit) Change {
 	return out
 }
 
-// Diff returns what a commit of these values would change. Unlike the history, it also shows annotations.
+// Diff returns what a commit of these values would change. They must be no part of the configuration, whose diff [Layer.Plan] has.
+// Unlike the history, it also shows annotations.
 func (l *Layer) Diff(values map[string]string) []Difference {
 	changes := l.changesTo(values)
 	return append(l.describe(&control.Commit{Changes: changes}).Diff, l.annotationsDiff(changes)...)

@@ -18,7 +18,7 @@ import (
 // Key is an item of GET /api/v1/keys.
 type Key struct {
 	policy.Activity
-	Used     float64    `json:"used" doc:"The fraction of the limit that is used, where 1 is the full limit."`
+	Used     float64    `json:"used" doc:"The fraction of the limit that is used, where 1 is the full limit. For a bucket with a window of over a minute, it is a fraction of the burst."`
 	UsedUp   bool       `json:"used_up,omitempty" doc:"Whether the key has used up a rate limit of a minute or longer, so that its next request would be over the limit."`
 	Severity int        `json:"severity" doc:"The severity of the key's state: 0 (healthy), 1 (needs attention) or 2 (serious)."`
 	Advice   string     `json:"advice" doc:"An explanation of the key's state. Empty if there is nothing to report."`
@@ -80,7 +80,9 @@ func mergeActivity(lists [][]policy.Activity, idle []policy.Activity) (all []pol
 		}
 	}
 	for _, a := range idle {
-		if _, ok := index[a.Bucket]; !ok {
+		if i, ok := index[a.Bucket]; ok {
+			all[i].IsIdle = false // Refresh would drop it.
+		} else {
 			all = append(all, a)
 		}
 	}

@@ -290,6 +290,19 @@ runCases('actions and money', start, {
     await see('.detail .keys li', /cora2\.00 EUR of [\d.]+ EUR in total/);
   },
 
+  async 'a policy’s limit of money is typed and compared in its currency'() {
+    const { algorithm, window, cost, settle } = await gateway.api('policies/credit');
+    const policy = { name: 'cap', dimensions: ['customer'], limit: 5e6, algorithm, window, cost, settle };
+    await gateway.api('policies', 'POST', policy);
+    await page.reload();
+    await go('limits/cap');
+    await click('.detail button', 'Edit');
+    await page.fill('dialog [name=limit]', '20');
+    await confirm(/limit\s*5\.00 EUR\s*20\.00 EUR/);
+    assert.equal((await gateway.api('policies/cap')).limit, 20e6);
+    await gateway.api('policies/cap', 'DELETE');
+  },
+
   async 'two keys with one name have different dialogs'() {
     const create = () => gateway.api('api-keys', 'POST', { customer: 'echo', name: 'twin' });
     const [kept, revoked] = [await create(), await create()];

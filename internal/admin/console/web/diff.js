@@ -24,6 +24,9 @@ const show = (path, value) => {
 /** The dates that usage.timezone decides. */
 const ZONED = /^(customers|api-keys|top-ups)\..*\.(until|expires|revoked|from|created)$/;
 
+/** The path of a policy's or a customer's limit, with the policy's name. */
+const AMOUNT = /^(?:policies|customers\..*\.limits)\.(.+)\.(?:limit|burst)$/;
+
 /** @param {{time: string}} props */
 const Zoned = ({ time }) => zoned(time, useZone());
 
@@ -31,13 +34,13 @@ const Zoned = ({ time }) => zoned(time, useZone());
 const Amount = ({ units, policy }) => worth(units, useCurrencies()(policy));
 
 /**
- * Shows a customer's dates in the gateway's zone, and its money in its currency.
+ * Shows a customer's dates in the gateway's zone, and money in its currency.
  * @type {(path: string, value: unknown, diff: Difference[]) => import('./el.js').Child}
  */
 const cell = (path, value, diff) => {
   if (typeof value === 'string' && ZONED.test(path) && Date.parse(value)) return h(Zoned, { time: value });
   const topUp = path.endsWith('.units') && diff.find(d => d.path === path.replace(/units$/, 'policy'));
-  const policy = topUp ? (topUp.new ?? topUp.old) : path.match(/^customers\..*\.limits\.(.+)\.(limit|burst)$/)?.[1];
+  const policy = topUp ? (topUp.new ?? topUp.old) : path.match(AMOUNT)?.[1];
   const isAmount = typeof value === 'number' && value >= 0 && typeof policy === 'string';
   return isAmount ? h(Amount, { units: value, policy }) : show(path, value);
 };

@@ -1,10 +1,11 @@
 // What would happen to this request, step by step?
 
-import { call } from './api.js';
+import { call, useCurrencies } from './api.js';
 import { facts, href, name, nothing, prose, t } from './el.js';
-import { allowance, count, num, percent, sentence, span } from './format.js';
+import { allowance, count, num, percent, sentence, span, worth } from './format.js';
 import { gauge } from './gauge.js';
 import { useEffect, useState } from './lib/hooks.js';
+import { h } from './lib/preact.js';
 import { pauseNote, permitsInUse, sharing, tenantName } from './permits.js';
 import { isWell } from './pools.js';
 
@@ -96,7 +97,7 @@ function steps(e) {
       e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No matching route', skipped),
       dimensions.length > 0 &&
         step('ok', 'Dimensions', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
-      e.route && limitStep(e.policies ?? [], passes),
+      e.route && h(LimitStep, { policies: e.policies ?? [], passes }),
       passes && e.cache && step('ok', `Cache: ${e.cache}`),
       e.pools?.map(pool => poolStep(pool, passes)),
       passes && e.answer && step('ok', 'The gateway responds directly', t('code', e.answer)),
@@ -108,28 +109,28 @@ function steps(e) {
 /** @param {ExplainedPolicy} p */
 const holdsBack = p => !p.allowed && p.mode === 'enforce' && p.action !== 'tag';
 
-/** @param {ExplainedPolicy[]} policies @param {boolean} passes */
-function limitStep(policies, passes) {
+/** @param {{policies: ExplainedPolicy[], passes: boolean}} props */
+function LimitStep({ policies, passes }) {
+  const currencyOf = useCurrencies();
   const applied = policies.filter(p => p.applies);
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
+    const currency = currencyOf(p.policy);
+    const left = p.limit < 0 ? 'allowed' : `${worth(p.remaining, currency, num)} left`;
     const retry = p.retry_after_ms ?? 0;
     const refusal = p.penalized ? 'under a penalty' : p.action === 'queue' ? 'queue full' : 'limited';
     const over = holdsBack(p)
       ? `${passes ? 'queued' : refusal}${retry > 0 ? ` for ${span(retry)}` : ''}`
       : 'over the limit, but allowed';
     const verdict = p.allowed
-      ? t(
-          'strong.num',
-          p.wait_ms ? `queued for ${span(p.wait_ms)}` : p.limit < 0 ? 'allowed' : `${num(p.remaining)} left`,
-        )
+      ? t('strong.num', p.wait_ms ? `queued for ${span(p.wait_ms)}` : left)
       : t('strong.num.limited', over);
     return t(
       'li',
       t(
         'div.line',
         t('a.grow', { href: href('limits', p.policy) }, name(p.policy)),
-        t('span.by', allowance(p)),
+        t('span.by', allowance({ ...p, currency })),
         verdict,
       ),
       gauge({ used: p.limit ? 1 - p.remaining / (p.burst || p.limit) : 1, full: !p.allowed }),

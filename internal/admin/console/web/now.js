@@ -1,10 +1,10 @@
 // Is anything wrong, why, and since when?
 
-import { useData } from './api.js';
+import { useCurrencies, useData } from './api.js';
 import { advice } from './busiest.js';
 import { LatestChanges, useChanges } from './changes.js';
 import { href, keyName, name, nothing, prose, t, table } from './el.js';
-import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
+import { age, count, ms, num, percent, perSecond, sentence, when, worth } from './format.js';
 import { elapsed, gauge, keyGauge, refused } from './gauge.js';
 import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
@@ -175,6 +175,7 @@ function Limited() {
 
 function Quotas() {
   const policies = useData('policies').value;
+  const currencyOf = useCurrencies();
   const end = (/** @type {Quota} */ q) => (q.exhausted ? 0 : q.runs_out ? Date.parse(q.runs_out) : Number.MAX_VALUE);
   /** @param {Quota} q */
   const row = q =>
@@ -183,7 +184,7 @@ function Quotas() {
       t(
         'div.line',
         t('a.grow', { href: keyHref(policies, q) }, keyName(q.key)),
-        t('span.by', `${percent(q.used / q.limit)} of ${num(q.limit)}`),
+        t('span.by', `${percent(q.used / q.limit)} of ${worth(q.limit, currencyOf(q.policy), num)}`),
       ),
       gauge({
         used: q.used / q.limit,

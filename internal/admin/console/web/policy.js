@@ -8,7 +8,7 @@ import { allowance, num } from './format.js';
 import { isRate } from './gauge.js';
 import { h } from './lib/preact.js';
 import { useFocus } from './parts.js';
-import { deletePolicy, editPolicy, otherSettings } from './policyform.js';
+import { chargesPrices, deletePolicy, editPolicy, otherSettings } from './policyform.js';
 import { PolicyRefusals } from './refusals.js';
 import { WhatIf } from './whatif.js';
 
@@ -17,7 +17,7 @@ const COUNTED = { local: 'on each gateway', cluster: 'across all gateways', stri
 /** @param {{policy: Policy}} props */
 export function PolicyDetail({ policy }) {
   const config = useData('config').value;
-  const p = { ...policy, currency: currencyOf(policy, config) };
+  const p = { ...policy, currency: policy.currency ?? currencyOf(policy, config) };
   const plans = useData('plans').value?.plans ?? [];
   const byPlan = plans.some(plan => Object.hasOwn(plan.limits ?? {}, p.name));
   const who = p.dimensions.length ? `Each ${p.dimensions.join(' and ')} gets` : 'All requests share';
@@ -51,7 +51,7 @@ export function PolicyDetail({ policy }) {
       isRate(p) &&
       typeof p.limit === 'number' &&
       !(p.distinct || p.penalty || p.reset_when) &&
-      h(WhatIf, { policy }),
+      h(WhatIf, { policy: p }),
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
@@ -84,7 +84,7 @@ export function PolicyDetail({ policy }) {
 const currencyOf = (p, config) => {
   const prices = [config, ...(config?.plans ?? [])].flatMap(owner => owner?.prices ?? []);
   const currencies = new Set(prices.map(price => price.currency));
-  return /\.price\b/.test(`${p.cost} ${p.settle}`) && currencies.size === 1 ? [...currencies][0] : undefined;
+  return chargesPrices(p) && currencies.size === 1 ? [...currencies][0] : undefined;
 };
 
 /** @param {NonNullable<Policy['penalty']>} penalty */

@@ -74,10 +74,14 @@ const valuesOf = p => {
   };
 };
 
+/** @param {Partial<Policy>} p */
+export const chargesPrices = p => /\.price\b/.test(`${p.cost} ${p.settle}`);
+
 /** @type {(p: Partial<Policy>, config?: Config) => Field[]} */
 const fieldsOf = (p, config) => {
   const current = valuesOf(p);
-  const unit = p.currency ? ` (${p.currency})` : '';
+  const money = p.currency ?? (chargesPrices(p) && 'millionths of the currency');
+  const unit = money ? ` (${money})` : '';
   const scopes = [['local'], ['cluster'], ['strict']];
   /** @type {Field[]} */
   const fields = [

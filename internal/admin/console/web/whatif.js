@@ -3,7 +3,7 @@
 import { call } from './api.js';
 import { act } from './dialog.js';
 import { keyName, t } from './el.js';
-import { allowance, num, percent, sentence, span } from './format.js';
+import { allowance, num, percent, sentence, span, worth } from './format.js';
 import { useEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { Copy, loaded } from './parts.js';
@@ -55,8 +55,10 @@ export function WhatIf({ policy }) {
     t('h2', 'Try a different limit on recent traffic'),
     t(
       'div.dials',
-      dial(`Limit (currently ${allowance(policy)})`, current.limit, limit, value => set({ limit: value })),
-      current.burst && burst && dial('Burst', current.burst, burst, value => set({ burst: value })),
+      dial(`Limit (currently ${allowance(policy)})`, current.limit, limit, policy.currency, value =>
+        set({ limit: value }),
+      ),
+      current.burst && burst && dial('Burst', current.burst, burst, policy.currency, value => set({ burst: value })),
     ),
     loaded(reading, result => outcome(result, reading.changed)),
     changed &&
@@ -74,9 +76,11 @@ export function WhatIf({ policy }) {
 
 /**
  * A slider from a tenth to ten times the current value, and a field for an exact one.
- * @type {(label: string, current: number, value: number, set: (value: number) => void) => import('./el.js').Child}
+ * @type {(label: string, current: number, value: number, currency: string | undefined, set: (value: number) => void)
+ *   => import('./el.js').Child}
  */
-const dial = (label, current, value, set) => {
+const dial = (label, current, value, currency, set) => {
+  const unitsPerStep = currency ? 1e6 : 1;
   const scale = Array.from({ length: 41 }, (_, i) =>
     i === 20 ? current : Math.ceil(+(current * 10 ** (i / 20 - 1)).toPrecision(2)),
   );
@@ -90,18 +94,22 @@ const dial = (label, current, value, set) => {
       max: stops.length - 1,
       value: position,
       'aria-label': label,
-      'aria-valuetext': num(value),
+      'aria-valuetext': worth(value, currency, num),
       onInput: e => set(stops[+e.target.value]),
     }),
     t('input.number', {
       type: 'number',
-      min: 1,
+      min: 1 / unitsPerStep,
+      step: 1 / unitsPerStep,
       'aria-label': `${label}, exact value`,
       // A redraw must not overwrite what is being typed.
       ref: (/** @type {HTMLInputElement | null} */ field) => {
-        if (field && field !== document.activeElement) field.value = String(value);
+        if (field && field !== document.activeElement) field.value = String(value / unitsPerStep);
       },
-      onInput: e => +e.target.value >= 1 && set(Math.round(+e.target.value)),
+      onInput: e => {
+        const units = Math.round(+e.target.value * unitsPerStep);
+        if (units >= 1) set(units);
+      },
     }),
   );
 };

@@ -127,6 +127,9 @@ func TestEveryAutoKey(t *testing.T) {
 		if strings.HasPrefix(key, "backpressure.") {
 			base = base.with("backpressure.concurrency.algorithm", "gradient").with("backpressure.load_shedding.shedding_rate", 0.2)
 		}
+		if key == "shutdown_timeout" {
+			base = base.with("routes[0].api", "openai")
+		}
 		digests := func(f flat) string { return fmt.Sprint(resolved.Digests(f.review(t).Config)) }
 		auto := base.with(key, "auto")
 		if r := base.diff(t, auto); len(r.Changes)+len(r.Warnings) > 0 {

@@ -102,6 +102,7 @@ interface Refusals {
   notes?: string[];
 }
 interface Policy extends Limit {
+  timezone?: string;
   name: string;
   dimensions: string[];
   burst?: number | string;

@@ -250,6 +250,12 @@ runCases('edits', start, {
     await choose('mode', 'shadow');
     await see('dialog pre', /^limit: 900\s+mode: "shadow"$/);
     await inspect('paste-policy');
+    await fill('limit', '10.000');
+    await see('dialog .failed', 'not a whole number');
+    await fill('limit', '900');
+    await page.locator('dialog .failed').waitFor({ state: 'detached' });
+    await choose('action', 'queue');
+    await see('dialog .failed', 'requires a maximum wait');
     await page.keyboard.press('Escape');
   },
 

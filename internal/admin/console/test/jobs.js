@@ -99,7 +99,7 @@ runCases('daily work', start, {
     await see('.refusals', /monthly5/);
     await press('.left li', 'monthly', 'Raise limit');
     await page.fill('[name=limit]', '30');
-    await seeDiff(/limitunset30.*untilunset\w+ 1, /);
+    await seeDiff(/limit2030.*untilunset\w+ 1, /);
     await inspect('raise');
     await confirm();
     await see('.left li', /10 left.*30 per month \(custom limit until/);

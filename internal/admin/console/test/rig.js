@@ -14,6 +14,7 @@ export const MARKUP = '<img src=x><b>bold</b>';
 export const SIZES = [
   { width: 390, height: 844 },
   { width: 900, height: 900 },
+  { width: 1280, height: 800 },
   { width: 1440, height: 900 },
 ];
 

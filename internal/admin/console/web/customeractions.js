@@ -47,6 +47,8 @@ export const changePlan = (c, plans, zone) => ({
     from
       ? `The new limits apply from the start of that day (${zone}), and usage is not reset.`
       : 'The new limits apply immediately, and usage is not reset. Today is billed at the higher of the two fees.',
+    Object.keys(c.limits ?? {}).length > 0 &&
+      ` The custom limits for ${Object.keys(c.limits ?? {}).join(', ')} stay, and still replace the plan’s.`,
     c.next && ` Choosing another plan replaces the scheduled ${scheduled(c.next, zone)}.`,
   ],
   fields: [
@@ -105,7 +107,7 @@ export const raiseLimit = (c, l, zone) => {
   return {
     label: l.limit < 0 ? 'Set limit' : 'Raise limit',
     title: `Set a custom ${policy} limit for ${c.name}`,
-    stake: `The current limit is ${allowance(l, baseLimit(l), exact)}, and it applies again when the new limit expires. Top-ups are added to the new limit. Usage is not reset.`,
+    stake: `The current limit is ${allowance(l, baseLimit(l), exact)}, and ${own?.until ? 'the new limit replaces it' : 'it applies again when the new limit expires'}. Top-ups are added to the new limit. Usage is not reset.`,
     fields: [
       { ...amountField('limit', 'Limit', currency), value: limit, proposed: twice, required: true },
       {

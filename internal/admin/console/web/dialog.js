@@ -31,7 +31,8 @@ import { Copy } from './parts.js';
  * @property {string | ((values: Values) => string)} [done] what the page says afterwards
  */
 
-/** @typedef {{asked?: string, diff?: Difference[], revision?: number, warnings?: string[], error?: string}} Preview */
+/** @typedef {{asked?: string, diff?: Difference[], revision?: number, warnings?: string[], error?: string,
+ *   isInvalid?: boolean}} Preview */
 
 const TYPING_MS = 250;
 const SHORT_FORM = 6; // fields; a longer form has its preview beside it
@@ -147,17 +148,23 @@ const handOver = (why, text, close) => [
 ];
 
 /**
- * A form for something that only the file can change. It shows what to paste instead of a diff.
+ * A form for something that only the file can change. It shows what to paste instead of a diff. The action's request is only
+ * tried, to find invalid values.
  * @param {{action: Action, write: (values: Values, changed: Values) => string, close: () => void}} props
  */
 function Snippet({ action, write, close }) {
   const typed = useFields(action.fields ?? []);
   const text = write(typed.values, typed.changed);
+  const { error, isInvalid } = usePreview(action, typed, 0);
   return t(
     'form',
     { onSubmit: e => e.preventDefault() },
     entry(action, typed),
-    t('div.outcome', text ? t('pre', text) : t('p.preview.why', 'Change a field to see what to paste.')),
+    t(
+      'div.outcome',
+      text && isInvalid && t('p.failed', { role: 'alert' }, prose(sentence(error ?? ''))),
+      text ? t('pre', text) : t('p.preview.why', 'Change a field to see what to paste.'),
+    ),
     t('div.buttons', text && h(Copy, { text, inForm: true }), t('button', { type: 'button', onClick: close }, 'Close')),
   );
 }
@@ -226,7 +233,7 @@ const usePreview = (action, typed, attempt) => {
         const { status, type, message } = /** @type {import('./api.js').Failure} */ (error);
         const isMissing = (status === 404 || status === 409) && type !== 'urn:weir:problem:reach';
         if (wanted && open && action.otherwise && isMissing) propose(action.otherwise, open.near);
-        result = { error: message };
+        result = { error: message, isInvalid: status === 422 };
       }
       if (wanted) setPreview({ ...result, asked });
     }

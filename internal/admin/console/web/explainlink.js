@@ -2,7 +2,7 @@
 
 import { call, useData } from './api.js';
 import { t } from './el.js';
-import { partsOf } from './keyactions.js';
+import { partsOf, STAND_IN } from './keyactions.js';
 import { useEffect, useState } from './lib/hooks.js';
 
 /** @typedef {{name: string, from: string, secret: boolean}} Dimension */
@@ -42,7 +42,11 @@ const sampleOf = (policy, key, route, dimensions) => {
   }
   sample.url = (host ? `http://${host}` : '') + path;
   const parts = partsOf(policy.dimensions, key);
-  return parts.length && parts.every(([id, value]) => set(id, value)) ? sample : undefined;
+
+  // A request that lacks a value is counted by its address.
+  const meets = (/** @type {string[]} */ [id, value]) =>
+    STAND_IN.test(value) ? set('ip', value.slice('ip='.length)) : set(id, value);
+  return parts.length && parts.every(meets) ? sample : undefined;
 };
 
 /** Has no link if the policy wouldn't apply to the request. @param {{policy: Policy, value: string}} props */

@@ -12,7 +12,7 @@ const SHARED = ['host', 'method', 'path', 'route', 'plan'];
 const WITHOUT_COLON = ['method', 'route', 'plan', 'key_id'];
 
 /** The address that a key has in place of a value that the request lacked. */
-const STAND_IN = /^ip=([\d.]+|[\da-f:]+\/\d+)$/;
+export const STAND_IN = /^ip=([\d.]+|[\da-f:]+\/\d+)$/;
 
 /** Names of dimensions that usually stand for one client, and for a group of clients. */
 const NARROW = /user|key|token|session|device|email|^ip$/;

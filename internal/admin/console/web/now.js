@@ -21,7 +21,7 @@ export const Now = () => [
     'div.inner.two.now',
     h(Traffic, {}),
     t('section', t('h2', 'Currently limited'), h(Limited, {})),
-    t('section', t('h2', 'Pools'), h(PoolList, {})),
+    t('section', t('h2', 'Pools', t('span.per', ' over the last minute')), h(PoolList, {})),
     t('section.tall', t('h2', 'Quota forecast'), h(Quotas, {})),
     t('section', t('h2', 'Recent changes'), h(LatestChanges, {})),
   ),

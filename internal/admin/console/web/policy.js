@@ -55,6 +55,7 @@ export function PolicyDetail({ policy }) {
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
+      ['Time zone', p.algorithm === 'quota' && p.window !== 'never' && p.timezone],
       ['Parent', p.parent && t('a.link', { href: href('limits', p.parent) }, name(p.parent))],
       ['Queue order', p.action === 'queue' && (p.order ?? 'arrival')],
       ['Longest wait', p.max_wait !== '0s' && p.max_wait],

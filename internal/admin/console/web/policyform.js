@@ -151,7 +151,8 @@ const settingOf = (p, name, text) => {
   // A child would inherit what it omits.
   if (!text && !(p.parent && ['dimensions', 'routes', 'when'].includes(name))) return null;
   if (name === 'dimensions' || name === 'routes') return list(text);
-  const isNumber = (name === 'limit' || name === 'burst') && /^\d+(\.\d{1,6})?$/.test(text);
+  const number = p.currency ? /^\d+(\.\d{1,6})?$/ : /^\d+$/; // In much of the world, 10.000 is ten thousand.
+  const isNumber = (name === 'limit' || name === 'burst') && number.test(text);
   if (!isNumber) return text;
   return p.currency ? Math.round(Number(text) * 1e6) : Number(text);
 };
@@ -180,6 +181,27 @@ const asYAML = keys =>
   Object.entries(keys)
     .map(([key, value]) => (value === null ? `# remove ${key}` : `${key}: ${JSON.stringify(value)}`))
     .join('\n');
+
+/**
+ * Returns a changed copy of a file's policy that the gateway can validate. It lacks the keys whose secrets are hidden.
+ * @type {(p: Policy, changes: Record<string, unknown>) => object}
+ */
+const copyOf = (p, changes) => {
+  const { algorithm, limit, action, parent, settle } = p;
+  const window = algorithm === 'concurrency' ? null : p.window;
+  const copy = {
+    name: `${p.name}-copy`,
+    algorithm,
+    limit,
+    window,
+    action,
+    max_wait: p.max_wait,
+    parent,
+    settle,
+    ...changes,
+  };
+  return Object.fromEntries(Object.entries(copy).filter(([, value]) => value !== null && value !== ''));
+};
 
 export function AddPolicy() {
   /** @type {Action} */
@@ -211,6 +233,7 @@ export const editPolicy = (policy, config) => {
       ...form,
       stake: ['This policy is defined in the configuration file. Make the changes there, and reload it.', others],
       paste: (values, changed) => asYAML(changesOf(policy, values, changed)),
+      request: (values, changed) => ['POST', 'policies', copyOf(policy, changesOf(policy, values, changed))],
     };
   let latest = policy;
   return {

@@ -173,7 +173,7 @@ runCases('daily work', start, {
     const stored = async () => (await shop.gateways[2].api('customers/hooli')).limits.monthly.limit;
     await go('customers/hooli');
     await press('.left li', 'monthly', 'Raise limit');
-    await seeDiff(/unset40/);
+    await seeDiff(/limit2040/);
     await theirs(77);
     await click('dialog .do');
     await see('dialog [role=alert]', 'ops changed this while you were editing');
@@ -216,7 +216,7 @@ runCases('daily work', start, {
   async 'a plan changes, and an API key is created and revoked'() {
     await go('customers/initech');
     await click('button', 'Use plan limit');
-    await confirm(/30unset/);
+    await confirm(/limit3020/);
     await click('button', 'Change plan');
     await see('dialog', 'No changes to apply');
     await page.selectOption('[name=plan]', 'gold');
@@ -276,7 +276,7 @@ runCases('daily work', start, {
     await press('.detail .keys li', 'umbrella', 'Exempt');
     await confirm(/unlimited.*until/);
     await ordersGet(200, 'umbrella');
-    await undo(/unlimitedunset/);
+    await undo(/limitunlimited20/);
     await ordersGet(429, 'umbrella');
   },
 

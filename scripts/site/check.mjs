@@ -49,7 +49,7 @@ test('a search has the right page among its first three results', () => {
   const worker = runInNewContext(`${read(`${folder}/${script}`)}; ({ load, search })`);
   worker.load(JSON.parse(read('search/search_index.json')).docs);
   const features = featureTerms();
-  assert.equal(features.length, 63, 'the number of terms on the Features page');
+  assert.equal(features.length, 64, 'the number of terms on the Features page');
   const misses = [];
   for (const [query, want] of [
     ...features,

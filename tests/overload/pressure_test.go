@@ -59,13 +59,9 @@ backpressure: {signals: {cpu: "off", memory: "off", inflight: 1000000}, global: 
 	}
 	breaker := func(i int) string {
 		_, body := nodes[i].Admin("GET", "/api/v1/pools", "")
-		switch {
-		case strings.Contains(body, `"breaker": "open"`):
-			return "open"
-		case strings.Contains(body, `"breaker": "closed"`):
-			return "closed"
-		}
-		return body
+		var pools []struct{ Endpoints []struct{ Breaker string } }
+		harness.NoError(t, json.Unmarshal([]byte(body), &pools))
+		return pools[0].Endpoints[0].Breaker // this gateway's own, not the fleet's
 	}
 	fail := func(i, n int) {
 		for range n {

@@ -239,8 +239,8 @@ func TestCountsIncludeTheFirstRequest(t *testing.T) {
 	c.Tick(start.Add(time.Second))
 	expect(t, "the first second", c.Active()[0].Recent, Counts{Allowed: 10, Refused: 3, Seconds: 1})
 
-	for i := range time.Duration(70) {
-		c.Tick(start.Add((2 + i) * time.Second))
+	for i := range 70 {
+		c.Tick(start.Add(time.Duration(2+i) * time.Second))
 	}
 	idle := c.ActiveOr(func(_ string, idle time.Duration) bool { return idle > time.Minute })[0]
 	expect(t, "an idle minute", idle.Recent, Counts{Seconds: 60})

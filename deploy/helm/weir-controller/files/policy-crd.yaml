@@ -244,7 +244,9 @@ spec:
                     max_wait:
                       description: how long a request can wait, which is required
                         if 'action' is 'queue'; a longer wait rejects fewer requests
-                        but keeps more in the queue
+                        but keeps more in the queue. If 'settle' counts messages,
+                        it is also how long a stream can pause before it is closed;
+                        without it, that is one minute
                       x-kubernetes-int-or-string: true
                     mode:
                       description: enforcement mode; 'shadow' counts and reports requests

@@ -80,7 +80,9 @@ func (a *admission) findLine() int {
 
 // waitInLine waits until it is the messages' turn to ask the window of use at. retry is the wait that it has just named, or 0.
 func (a *admission) waitInLine(at int, retry time.Duration) verdict.Verdict {
-	u, limit, now := &a.bill.uses[at], a.steps[at], mono.Now()
+	u := &a.bill.uses[at]
+	limit := a.steps[at]
+	now := mono.Now()
 	due := a.dueAt(u, now)
 	if a.waiter == nil || a.line != u.line() {
 		if wait, joined := a.joinLine(at, due); !joined {

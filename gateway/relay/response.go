@@ -264,7 +264,7 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 
 // lostPermit is the verdict on a stream that has lost its permit, by the cause.
 var lostPermit = [...]verdict.Verdict{
-	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: "the caller no longer has access to this route", Close: true},
+	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: tunnel.Revoked.Reason(), Close: true},
 	tunnel.Blocked: {Reason: verdict.Blocked, Cause: verdict.OnBlockList, Detail: "the operator has blocked this request", Close: true},
 }
 

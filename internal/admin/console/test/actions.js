@@ -39,7 +39,7 @@ async function start() {
     pools: [{ name: 'model', endpoints: [{ address: await startModel() }] }],
     routes: [
       route('api', { auth }),
-      route('seats', { auth }),
+      route('staff', { auth }),
       { name: 'chat', match: { path: '/v1/*' }, pool: 'model', api: 'openai', auth },
       ...['user', 'tenant', 'pair', 'login'].map(name => route(name)),
     ],
@@ -155,14 +155,14 @@ runCases('actions and money', start, {
   },
 
   async 'an exemption of one user spares the customer’s other users'() {
-    const policy = { name: 'seats', dimensions: ['customer', 'user'], limit: 1, window: '1h', routes: ['seats'] };
+    const policy = { name: 'staff', dimensions: ['customer', 'user'], limit: 1, window: '1h', routes: ['staff'] };
     await gateway.api('policies', 'POST', policy);
-    const seat = user => gateway.status('/seats', { 'x-api-key': keyOf('Tenant-5'), 'x-user': user });
-    for (const user of ['ann', 'ann', 'ben']) await seat(user);
-    await go('limits/seats');
+    const ask = user => gateway.status('/staff', { 'x-api-key': keyOf('Tenant-5'), 'x-user': user });
+    for (const user of ['ann', 'ann', 'ben']) await ask(user);
+    await go('limits/staff');
     await press('.detail .keys li', 'Tenant-5:ann', 'Exempt');
     await confirm(/unlimited/);
-    assert.deepEqual([await seat('ann'), await seat('ben')], [200, 429]);
+    assert.deepEqual([await ask('ann'), await ask('ben')], [200, 429]);
   },
 
   async 'a key that lacks its value is blocked by its address'() {

@@ -285,7 +285,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 
 	// What only some requests get.
 	if r.Chain.Source != servicecall.Off && !t.unwanted[baggage] {
-		h.End(r.Chain.AppendBaggage(h.Open(servicecall.Header), in))
+		h.End(r.Chain.AppendBaggage(h.Open(servicecall.Header), in, o.Forwards))
 	}
 	if v := o.Visit; v.TimeoutField != http1.Other && !slices.Contains(t.Request.Drop, v.TimeoutName()) {
 		v.AddTimeout(h, v.Begun)
@@ -385,7 +385,7 @@ func (o *Outgoing) FieldValue(name string, n int) (string, bool) {
 	// The gateway's own member is new in each request, so no stored response would ever match it.
 	if name == servicecall.Header && o.Request.Chain.Source != servicecall.Off && !o.Route.unwanted[baggage] {
 		if n == 0 {
-			return servicecall.Others(o.Request.Head), true
+			return servicecall.Others(o.Request.Head, o.Forwards), true
 		}
 		n--
 	}

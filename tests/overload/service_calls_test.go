@@ -23,6 +23,7 @@ routes:
   - {name: pay, match: {path: /pay}, pool: api, priority: critical}
   - {name: fixed, match: {path: /fixed}, pool: api, priority: normal}
   - {name: vendor, match: {path: /vendor}, pool: api, request: {remove: [baggage]}}
+  - {name: private, match: {path: /private}, pool: api, request: {remove: [correlation-context]}}
   - {name: cached, match: {path: /cached}, pool: api, cache: {enabled: true, ttl: 1h}}
   - {name: all, pool: api}
 `
@@ -63,11 +64,45 @@ func TestCallsInheritOnlyAtTheirListener(t *testing.T) {
 	question := fmt.Sprintf(`{"url": "/", "listener": "inner", "headers": {"baggage": %q}}`, paying)
 	inner.APIShows("POST", "explain", question, 200, `"member": "inherited"`, `"priority": "critical"`, `"weight": 4`)
 
+	const dotNet = "Correlation-Context: tenant=acme, weir=x"
+	expect(edge, "web", "/", `\|`+member+",tenant=acme", dotNet)
+	expect(edge, "web", "/private", `\|`+member, dotNet)
+	expect(edge, "web", "/", `\|`+member+",a=1", "Baggage: broken, b=100%, c="+strings.Repeat("x", 8170)+", a=1")
+
 	stored := expect(edge, "web", "/cached", `\|`+member+",user=ann", "Baggage: user=ann")
 	expect(edge, "web", "/cached", `\|`+stored, "Baggage: user=ann")
 	expect(edge, "web", "/cached", `\|`+member+",user=bob", "Baggage: user=bob")
 
 	expect(harness.Start(t, chainConfig, vars), "web", "/", `\|a=1, weir=x&b=2`, "Baggage: a=1, weir=x", "Baggage: b=2")
+}
+
+func TestLongStatusSaysThatCallsInheritNothing(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	up := harness.Serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Baggage")) })
+	start := func() *harness.Weir {
+		return harness.Start(t, chainConfig+"service_calls: {listeners: [inner]}", map[string]string{"up": up.Addr})
+	}
+	call := func(w *harness.Weir, times int, fields ...string) {
+		for range times {
+			harness.Fetch(t, "GET", "http://"+w.Addr("inner"), "", fields...)
+		}
+	}
+	hasNotice := func(w *harness.Weir) bool {
+		_, _, text := w.API("GET", "/api/v1/status", "", 200)
+		return strings.Contains(text, "calls_inherit_nothing")
+	}
+	cronJob := start()
+	call(cronJob, 5)
+	w := start()
+	call(w, 40)
+	harness.Eventually(t, time.Minute, "the status has the notice", func() bool { return hasNotice(w) })
+	if hasNotice(cronJob) {
+		t.Error("a cron job's five calls cause the notice")
+	}
+	_, baggage := harness.Fetch(t, "GET", w.URL("/"), "")
+	call(w, 40, "Baggage: "+baggage)
+	harness.Eventually(t, time.Minute, "the notice clears", func() bool { return !hasNotice(w) })
 }
 
 func TestOnlyOrdinaryDeparturesMakeCallsImpatient(t *testing.T) {

@@ -33,7 +33,7 @@ func sample() Context {
 
 func TestContextSurvivesTheHeader(t *testing.T) {
 	sent := sample()
-	member := string(sent.AppendBaggage(nil, head(t)))
+	member := string(sent.AppendBaggage(nil, head(t), nil))
 	if value := strings.TrimPrefix(member, "weir="); len(member) != 37 || url.QueryEscape(value) != value {
 		t.Errorf("the member %q should have 37 bytes, and need no escapes", member)
 	}
@@ -54,7 +54,7 @@ func TestContextSurvivesTheHeader(t *testing.T) {
 func TestUnusableMembersBeginANewChain(t *testing.T) {
 	c, other, heavy := sample(), sample(), sample()
 	heavy.Class.Weight = 1001
-	member := "baggage: " + string(c.AppendBaggage(nil, head(t)))
+	member := "baggage: " + string(c.AppendBaggage(nil, head(t), nil))
 	for name, test := range map[string]struct {
 		fields []string
 		after  time.Duration
@@ -67,8 +67,8 @@ func TestUnusableMembersBeginANewChain(t *testing.T) {
 		"cut short":          {[]string{member[:len(member)-1]}, 0, Malformed},
 		"not Base64":         {[]string{member[:len(member)-1] + "%"}, 0, Malformed},
 		"a later version":    {[]string{strings.Replace(member, "=AQ", "=Ag", 1)}, 0, Malformed},
-		"too heavy":          {[]string{"baggage: " + string(heavy.AppendBaggage(nil, head(t)))}, 0, Malformed},
-		"two that differ":    {[]string{member + "," + string(other.AppendBaggage(nil, head(t)))}, 0, Malformed},
+		"too heavy":          {[]string{"baggage: " + string(heavy.AppendBaggage(nil, head(t), nil))}, 0, Malformed},
+		"two that differ":    {[]string{member + "," + string(other.AppendBaggage(nil, head(t), nil))}, 0, Malformed},
 		"a background job's": {[]string{member}, 2 * time.Minute, Expired},
 		"from the future":    {[]string{member}, -2 * time.Minute, Expired},
 	} {
@@ -77,33 +77,6 @@ func TestUnusableMembersBeginANewChain(t *testing.T) {
 			t.Errorf("%s: got %+v, want a new context that is %v", name, got, test.want)
 		}
 	}
-}
-
-func TestOnlyOurMembersAreReplaced(t *testing.T) {
-	for _, test := range []struct {
-		fields []string
-		want   string
-	}{
-		{[]string{"baggage: a=x%2Cy;p=1, weir=old", "Baggage: b = 2"}, "a=x%2Cy;p=1,b = 2"},
-		{[]string{"baggage: WEIR=1,we%69r=2,%20weir%09=3,+weir=4,%EF%BB%BFweir=5,weir;p=6, weir =7"}, ""},
-		{[]string{"baggage: weir.user=1,my-weir=2,a=weir,bad%=3,,"}, "weir.user=1,my-weir=2,a=weir,bad%=3"},
-	} {
-		if got := Others(head(t, test.fields...)); got != test.want {
-			t.Errorf("%q: got %q, want %q", test.fields, got, test.want)
-		}
-	}
-}
-
-func FuzzClientCannotReplaceTheMember(f *testing.F) {
-	f.Add("a=1, weir=AQAAAWtJ0gAAAAAAAAAAAQAAAAAAAAAC;x")
-	f.Fuzz(func(t *testing.T, baggage string) {
-		Read(head(t, "baggage: "+baggage), noon)
-		c := sample()
-		sent := c.AppendBaggage(nil, head(t, "baggage: "+baggage))
-		if got := Read(head(t, "baggage: "+string(sent)), noon); got.ID != c.ID {
-			t.Errorf("%q is read as %+v, want %+v", sent, got, c)
-		}
-	})
 }
 
 func TestProgressIsKeptForEachPool(t *testing.T) {

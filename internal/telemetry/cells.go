@@ -64,6 +64,11 @@ type class uint8
 
 const classes = 6
 
+const (
+	noStatus    class = 0
+	serverError class = 5
+)
+
 var classNames = [classes]string{"none", "1xx", "2xx", "3xx", "4xx", "5xx"}
 
 func classOf(status int) class {

@@ -141,20 +141,10 @@ func (s sink) reportPanic(source any) {
 func (s sink) cells(h *Hub) {
 	used := map[string]bool{} // routes that have had a request
 	for name, r := range h.routes.entries() {
-		for m := range r.requests {
-			for code := range r.requests[m] {
-				if n := r.requests[m][code].Load(); n > 0 {
-					s.counter(httpRequests, n, name, Method(m).String(), classNames[code])
-				}
-			}
-		}
-		for code := range r.grpc {
-			if n := r.grpc[code].Load(); n > 0 {
-				s.counter(grpcResponses, n, name, grpcNames[code])
-			}
-		}
 		if s.histogram(httpDuration, &r.duration, name) {
 			used[name] = true
+			s.routeRequests(r, name)
+			s.routeCalls(r, name)
 			s.counter(httpAbandoned, r.abandoned.Value(), name)
 			s.counter(httpIn, r.in.Value(), name)
 			s.counter(httpOut, r.out.Value(), name)
@@ -168,11 +158,7 @@ func (s sink) cells(h *Hub) {
 	s.responses(&h.Responses, used)
 	for name, p := range h.pools.entries() {
 		for endpoint, e := range p.endpoints.entries() {
-			for code := range e.requests {
-				if n := e.requests[code].Load(); n > 0 {
-					s.counter(upstreamRequests, n, name, endpoint, classNames[code])
-				}
-			}
+			s.endpointRequests(e, name, endpoint)
 		}
 		s.histogram(upstreamDuration, &p.duration, name)
 		s.counter(upstreamRetries, p.retries.Value(), name)

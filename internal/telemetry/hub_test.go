@@ -66,6 +66,12 @@ func TestMetricsAsShown(t *testing.T) {
 # TYPE weir_http_requests_total counter
 weir_http_requests_total{code="2xx",method="GET",route="v1"} 2
 weir_http_requests_total{code="4xx",method="OTHER",route="v1"} 1
+weir_http_requests_total{code="5xx",method="DELETE",route="v1"} 0
+weir_http_requests_total{code="5xx",method="GET",route="v1"} 0
+weir_http_requests_total{code="5xx",method="OTHER",route="v1"} 0
+weir_http_requests_total{code="5xx",method="PATCH",route="v1"} 0
+weir_http_requests_total{code="5xx",method="POST",route="v1"} 0
+weir_http_requests_total{code="5xx",method="PUT",route="v1"} 0
 weir_http_requests_total{code="none",method="POST",route="v1"} 1
 # HELP weir_http_request_bytes_total Request body bytes received.
 # TYPE weir_http_request_bytes_total counter
@@ -97,9 +103,17 @@ weir_http_response_bytes_total{route="v1"} 1007
 # TYPE weir_grpc_responses_total counter
 weir_grpc_responses_total{code="OK",route="v1"} 1
 weir_grpc_responses_total{code="UNAVAILABLE",route="v1"} 2
+weir_grpc_responses_total{code="DATA_LOSS",route="v1"} 0
+weir_grpc_responses_total{code="DEADLINE_EXCEEDED",route="v1"} 0
+weir_grpc_responses_total{code="INTERNAL",route="v1"} 0
+weir_grpc_responses_total{code="UNIMPLEMENTED",route="v1"} 0
+weir_grpc_responses_total{code="UNKNOWN",route="v1"} 0
 # HELP weir_upstream_requests_total Request attempts sent to an endpoint, by status class. The 'code' label is 'none' if there was no response.
 # TYPE weir_upstream_requests_total counter
 weir_upstream_requests_total{code="2xx",endpoint="127.0.0.1:9001",pool="api"} 1
+weir_upstream_requests_total{code="5xx",endpoint="127.0.0.1:9001",pool="api"} 0
+weir_upstream_requests_total{code="5xx",endpoint="127.0.0.1:9002",pool="api"} 0
+weir_upstream_requests_total{code="none",endpoint="127.0.0.1:9001",pool="api"} 0
 weir_upstream_requests_total{code="none",endpoint="127.0.0.1:9002",pool="api"} 1
 # HELP weir_upstream_retries_total Retry attempts sent to a pool's endpoints.
 # TYPE weir_upstream_retries_total counter

@@ -1,6 +1,6 @@
 route:
   receiver: default
-  group_by: [alertname, pool]
+  group_by: [alertname, job, namespace, pool]
 
 receivers:
   - name: default   # sends nothing until you add slack_configs, webhook_configs or the like
@@ -9,8 +9,8 @@ inhibit_rules:
   # A pool that is down explains its own warnings.
   - source_matchers: ['alertname="WeirPoolDown"']
     target_matchers: ['severity="warning"']
-    equal: [pool]
+    equal: [job, namespace, pool]
   # Both fire for an application's 5xx.
   - source_matchers: ['alertname="WeirRouteFailing"']
     target_matchers: ['alertname="WeirServerErrors"']
-    equal: [route]
+    equal: [job, namespace, route]

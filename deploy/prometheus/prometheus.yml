@@ -8,7 +8,7 @@ alerting:
     - static_configs: [{targets: ["127.0.0.1:9093"]}]
 
 scrape_configs:
-  - job_name: weir   # rules and dashboards depend on this name
+  - job_name: weir   # the rules expect "weir", or a name that starts with "weir-"
     static_configs:
       - {targets: ["127.0.0.1:8081"], labels: {instance: gateway-1}}
       - {targets: ["127.0.0.1:8082"], labels: {instance: gateway-2}}

@@ -15,12 +15,12 @@ tests:
       - alertname: WeirNoGateways
         eval_time: 11m
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: critical, job: weir}
             exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
       - alertname: WeirGatewayDown
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: critical, instance: a}
+          - exp_labels: {severity: critical, job: weir, instance: a}
             exp_annotations: {summary: "Prometheus cannot scrape a."}
 
   - interval: 1m
@@ -31,7 +31,7 @@ tests:
       - alertname: WeirNoGateways
         eval_time: 11m
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: critical, job: weir}
             exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
 
   # One gateway reboots, and misses three scrapes.
@@ -468,6 +468,95 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "Gateway a has too many billing accounts to track individually. Raise usage.payers."}
+
+  # A healthy fleet hides nothing of another, whether they differ by namespace or only by job.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_upstream_healthy{job="weir",namespace="prod",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_breaker_state{job="weir",namespace="prod",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_upstream_healthy{job="weir",namespace="staging",pool="api",endpoint="e"}', values: 1x20}
+      - {series: 'weir_breaker_state{job="weir",namespace="staging",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_upstream_healthy{job="weir-eu",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_breaker_state{job="weir-eu",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_upstream_healthy{job="weir",pool="api",endpoint="e"}', values: 1x20}
+      - {series: 'weir_breaker_state{job="weir",pool="api",endpoint="e"}', values: 0x20}
+      - {series: 'weir_http_requests_total{job="weir",namespace="prod",route="r",code="5xx"}', values: 0+60x20}
+      - {series: 'weir_http_requests_total{job="weir",namespace="staging",route="r",code="2xx"}', values: 0+6000x20}
+      - {series: 'weir_http_requests_total{job="weir",namespace="staging",route="r",code="5xx"}', values: 0x20}
+    alert_rule_test:
+      - alertname: WeirPoolDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir, namespace: prod, pool: api}
+            exp_annotations: {summary: "Pool api has no healthy endpoints."}
+          - exp_labels: {severity: critical, job: weir-eu, pool: api}
+            exp_annotations: {summary: "Pool api has no healthy endpoints."}
+      - alertname: WeirServerErrors
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir, namespace: prod, route: r}
+            exp_annotations: {summary: "Over 5% of the requests on route r return a 5xx status."}
+
+  # Production's breaker is open after failures. Staging's has been quiet since it opened, which excuses only staging.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_upstream_healthy{job="weir",namespace="prod",pool="api",endpoint="e"}', values: 1x20}
+      - {series: 'weir_breaker_state{job="weir",namespace="prod",pool="api",endpoint="e"}', values: 2x20}
+      - {series: 'weir_upstream_requests_total{job="weir",namespace="prod",pool="api",endpoint="e",code="none"}', values: 0+10x20}
+      - {series: 'weir_upstream_healthy{job="weir",namespace="staging",pool="api",endpoint="e"}', values: 1x20}
+      - {series: 'weir_breaker_state{job="weir",namespace="staging",pool="api",endpoint="e"}', values: 2x20}
+      - {series: 'weir_upstream_requests_total{job="weir",namespace="staging",pool="api",endpoint="e",code="none"}', values: 10x20}
+    alert_rule_test:
+      - alertname: WeirPoolDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir, namespace: prod, pool: api}
+            exp_annotations: {summary: "Pool api has no healthy endpoints."}
+
+  # Only a fleet's own refusals count. Production has none, staging has more than the route's errors, and weir-eu has fewer.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_refusals_total{job="weir",namespace="prod",reason="limited"}', values: 0x20}
+      - {series: 'weir_http_requests_total{job="weir",namespace="prod",route="r",code="4xx"}', values: 0+600x20}
+      - {series: 'weir_refusals_total{job="weir",namespace="staging",reason="limited"}', values: 0+1200x20}
+      - {series: 'weir_http_requests_total{job="weir",namespace="staging",route="r",code="4xx"}', values: 0+600x20}
+      - {series: 'weir_refusals_total{job="weir-eu",reason="limited"}', values: 0+120x20}
+      - {series: 'weir_http_requests_total{job="weir-eu",route="r",code="4xx"}', values: 0+600x20}
+    promql_expr_test:
+      - expr: route:weir_refusals:rate3m + 0
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{job="weir",namespace="prod",route="r"}', value: 0}
+          - {labels: '{job="weir",namespace="staging",route="r"}', value: 10}
+          - {labels: '{job="weir-eu",route="r"}', value: 2}
+
+  # Production loses all its pods, and weir-eu stops responding. Staging only replaces a pod.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="weir",namespace="prod",instance="a"}', values: 1x9 stale}
+      - {series: 'up{job="weir-eu",instance="b"}', values: 1x9 0x4 1x70}
+      - {series: 'up{job="weir",namespace="staging",instance="c"}', values: 1x9 stale}
+      - {series: 'up{job="weir",namespace="staging",instance="d"}', values: _x10 1x70}
+    alert_rule_test:
+      - alertname: WeirNoGateways
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: weir, namespace: prod}
+            exp_annotations: {summary: "Prometheus cannot scrape any gateway in namespace prod."}
+          - exp_labels: {severity: critical, job: weir-eu}
+            exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
+      - {alertname: WeirNoGateways, eval_time: 71m}
+
+  # Prometheus has never seen a gateway.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="weird"}', values: 1x9}
+    alert_rule_test:
+      - alertname: WeirNoGateways
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
 
   # The rules for graphs need more frequent scrapes.
   # Rates add up across gateways. A route without errors has the ratio 0, and an idle route has none.

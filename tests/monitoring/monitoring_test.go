@@ -57,6 +57,23 @@ func TestRulesHaveTheAlertsThatTheManualRecommends(t *testing.T) {
 	}
 }
 
+func TestServerErrorsStartAtZero(t *testing.T) {
+	t.Parallel()
+	w := harness.Start(t, harness.Base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: used, demo: {}}, {name: idle, demo: {}}]
+routes: [{name: idle, match: {path: /idle}, pool: idle}, {name: used, pool: used}]
+`, nil)
+	harness.Fetch(t, "GET", w.URL("/"), "")
+	zero := regexp.MustCompile(`(?m)^weir_(http|upstream)_requests_total\{code="(5xx|none)".*="used"\} 0$`)
+	harness.Eventually(t, 5*time.Second, "the route has five series at 0, and its endpoint two", func() bool {
+		return len(zero.FindAllString(w.Metrics(), -1)) == 7
+	})
+	if idle := regexp.MustCompile(`weir_(http|upstream)_requests_total.*"idle".*`).FindString(w.Metrics()); idle != "" {
+		t.Errorf("a series exists without traffic: %s", idle)
+	}
+}
+
 func TestLongMonitoring(t *testing.T) {
 	need.Long(t)
 	t.Parallel()
@@ -124,9 +141,9 @@ policies:
 	term.Run(stop+` && test ! -e .weir/monitoring && ! ss -Hltn | grep -E ':(9090|9193) '`, 0)
 }
 
-// dashboardQueries returns the queries of all panels and variables, with each variable set to "All".
+// dashboardQueries returns the queries of all panels and variables, for the local fleet, with the other variables set to "All".
 func dashboardQueries(t *testing.T) (queries []string) {
-	labelValues := regexp.MustCompile(`^label_values\((\w+), (\w+)\)$`)
+	labelValues := regexp.MustCompile(`^label_values\((.+), (\w+)\)$`)
 	legendLabel := regexp.MustCompile(`{{(\w+)}}`)
 	files, _ := filepath.Glob("../deploy/grafana/dashboards/*.json")
 	for _, file := range files {
@@ -139,11 +156,12 @@ func dashboardQueries(t *testing.T) (queries []string) {
 			}
 		}
 		harness.NoError(t, json.Unmarshal([]byte(harness.ReadPage(t, file)), &dashboard))
-		values := []string{"$__rate_interval", "1m"}
+		values := []string{"$__rate_interval", "1m", "$job", "weir"}
 		for _, v := range dashboard.Templating.List {
-			if v.Type == "query" {
-				values = append(values, "$"+v.Name, v.AllValue)
-				queries = append(queries, labelValues.ReplaceAllString(v.Query, `${1}{${2}!=""}`))
+			values = append(values, "$"+v.Name, v.AllValue)
+			if v.Type == "query" && v.Name != "namespace" { // The local fleet has no namespace.
+				query := labelValues.ReplaceAllString(v.Query, `${1} unless on (${2}) vector(0)`)
+				queries = append(queries, strings.NewReplacer(values...).Replace(query))
 			}
 		}
 		for i, panel := range dashboard.Panels {
@@ -173,7 +191,7 @@ func ruleQueries(t *testing.T, list string) (queries []string) {
 		}
 	}
 	harness.NoError(t, json.Unmarshal([]byte(list), &answer))
-	threshold := regexp.MustCompile(` (==|<|>) [\d.]+($| unless on \(pool\) )`) // An exception can follow it.
+	threshold := regexp.MustCompile(` (==|<|>) [\d.]+($| unless on \(job, namespace, pool\) )`) // An exception can follow it.
 	for _, group := range answer.Data.Groups {
 		for _, rule := range group.Rules {
 			queries = append(queries, threshold.ReplaceAllString(rule.Query, "$2"))

@@ -2,14 +2,12 @@ package gateway
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 	"unsafe"
 
-	"weir/gateway/pool"
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/request/modelapi"
@@ -102,9 +100,7 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	}
 
 	x.relay.AddLimits(h)
-	if retryAfter > 0 {
-		h.AddInt("Retry-After", retryAfter)
-	}
+	x.addRetryAfter(h, retryAfter)
 	if x.sleepsInVain(&v) {
 		h.Add("X-Should-Retry", "false")
 	}
@@ -140,26 +136,12 @@ func (x *exchange) addReason(h *http1.Head, v verdict.Verdict) {
 	}
 }
 
-// refuseCall starts the head that refuses a gRPC call.
-func (x *exchange) refuseCall(v verdict.Verdict, contentType string) *http1.Head {
-	h := x.begin(http.StatusOK)
-	x.relay.Code = v.GRPCStatus()
-	contentType, _, _ = strings.Cut(contentType, ";")
-	h.Add("Content-Type", contentType)
-	h.AddInt("Grpc-Status", int64(x.relay.Code.Number()))
-	if ms, ok := pushback(v, pool.ClientDeadline(&x.request).Sub(mono.Now())); ok {
-		h.AddInt("Grpc-Retry-Pushback-Ms", ms)
+// addRetryAfter adds Retry-After, unless seconds is 0. The limits' fields must be in h already.
+func (x *exchange) addRetryAfter(h *http1.Head, seconds int64) {
+	if seconds > 0 {
+		h.AddInt("Retry-After", seconds)
+		x.bill.DelayReset(h, seconds)
 	}
-	b := append(x.body[:0], x.title(v)...)
-	if v.Limit != nil {
-		b = x.bill.Shortfall.AppendText(appendAllowance(append(b, ": "...), v.Limit))
-	} else if v.Detail != "" {
-		b = appendAll(b, ": ", v.Detail)
-	}
-	x.body = b
-	h.End(grpc.AppendMessage(h.Open("Grpc-Message"), http1.View(b)))
-	x.addReason(h, v)
-	return h
 }
 
 // refuseInText starts the head of a refusal in one line of text, and returns its body.
@@ -316,16 +298,6 @@ func appendAll(b []byte, parts ...string) []byte {
 	return b
 }
 
-// pushback returns in how many milliseconds a refused gRPC call may be tried again (gRFC A6). The client waits within the call, so
-// if it has less time left than that it is told never, and sees the reason now. Not ok leaves the decision to the client.
-func pushback(v verdict.Verdict, left time.Duration) (ms int64, ok bool) {
-	wait, spread, ok := v.RetryWait()
-	if wait += rand.N(max(1, spread)); wait < 0 || wait > grpc.MaxPushback || wait >= left {
-		return grpc.Never, ok
-	}
-	return verdict.RoundUp(wait, time.Millisecond), ok
-}
-
 // addRouteFields adds the route's fields to a response that the configuration doesn't describe.
 func (x *exchange) addRouteFields(h *http1.Head) {
 	t := x.Route.Transform
@@ -421,7 +393,7 @@ func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict 
 	}
 	x.relay.AddFields(h)
 	if retryAfter > 0 && c.Status >= http.StatusBadRequest && h.Next("retry-after", 0) < 0 {
-		h.AddInt("Retry-After", retryAfter)
+		x.addRetryAfter(h, retryAfter)
 	}
 	return x.reply(h, readOnly(body))
 }

@@ -143,6 +143,9 @@ policies: [{name: none, limit: 1, window: 1h, cost: 2, routes: [limited]}]
 		if ms, err := strconv.Atoi(resp.Header.Get("Grpc-Retry-Pushback-Ms")); (err == nil) != (code != "") || ms < soonest || ms > latest {
 			t.Errorf("%s: pushback %q", path, resp.Header.Get("Grpc-Retry-Pushback-Ms"))
 		}
+		if details := resp.Header.Get("Grpc-Status-Details-Bin"); (details != "") != (soonest > 0) {
+			t.Errorf("%s: the details are %q, want them only if a retry can succeed", path, details)
+		}
 	}
 	f("/limited", "application/grpc", 200, "8", "Quota exceeded: policy none allows", -1, -1)
 	f("/limited", "application/json", 429, "", "", 0, 0)
@@ -168,7 +171,8 @@ func TestPushback(t *testing.T) {
 		r, _ := request.Parse(rules, new(tls.Conn), "POST / HTTP/1.1\r\nHost: a\r\nGrpc-Timeout: "+timeout+"\r\n\r\n")
 		var least, most int64 = 1 << 40, -2
 		for range 2000 {
-			ms, is := pushback(v, pool.ClientDeadline(r).Sub(r.Start))
+			delay, is := retryDelay(v)
+			ms := pushback(delay, pool.ClientDeadline(r).Sub(r.Start))
 			if is != ok {
 				t.Fatalf("%s: %v", name, is)
 			}

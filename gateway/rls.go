@@ -354,9 +354,7 @@ func (x *exchange) chargeHits(domain *rlsDomain, isBlocked bool) verdict.Verdict
 	}
 	if domain.Headers {
 		x.bill.AddFields(&x.head)
-		if seconds := v.RetryAfter(); seconds > 0 {
-			x.head.AddInt("Retry-After", seconds)
-		}
+		x.addRetryAfter(&x.head, v.RetryAfter())
 	}
 	return v
 }

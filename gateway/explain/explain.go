@@ -26,6 +26,7 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/config"
 	"weir/internal/match/route"
+	"weir/internal/net/grpc"
 	"weir/internal/net/http1"
 	"weir/internal/telemetry/responses"
 	"weir/tls"
@@ -142,7 +143,7 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 		e.Refusal = "grpc-status 8 if over a limit, 14 if no permit or endpoint is available; includes grpc-retry-pushback-ms"
 	case !ok:
 		e.Refusal = fmt.Sprintf("grpc-status %d, no pushback", v.GRPCStatus().Number())
-	case wait < 0 || mono.Now().Add(wait) >= pool.ClientDeadline(r):
+	case wait < 0, wait > grpc.MaxPushback, mono.Now().Add(wait) >= pool.ClientDeadline(r):
 		e.Refusal = fmt.Sprintf("grpc-status %d, pushback -1", v.GRPCStatus().Number())
 	default:
 		e.Refusal = fmt.Sprintf("grpc-status %d, pushback %d to %d", v.GRPCStatus().Number(), policy.Millis(wait), policy.Millis(wait+spread))

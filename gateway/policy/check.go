@@ -184,7 +184,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			Limit: u.v.Limit, Allowed: ds[i].OK, Left: u.v.shown(ds[i].Left), Cost: costs[i]})
 	}
 	a.Decision.Retry = retry
-	a.Fields = b.fields(ds)
+	a.Fields = b.fields(ds, retry)
 	return a
 }
 
@@ -343,12 +343,15 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 
 var spareHeads = sync.Pool{New: func() any { return new(http1.Head) }}
 
-// fields returns what AddFields would add for these decisions, by name.
-func (b *Bill) fields(ds []limiter.Decision) map[string]string {
+// fields returns what AddFields would add for these decisions, by name. retry is the wait of a refused check.
+func (b *Bill) fields(ds []limiter.Decision, retry time.Duration) map[string]string {
 	h := spareHeads.Get().(*http1.Head)
 	defer spareHeads.Put(h)
 	h.BeginResponse(200, "")
 	b.addFields(h, ds)
+	if retry > 0 && retry != limiter.Never {
+		b.DelayReset(h, verdict.RoundUp(retry, time.Second))
+	}
 	fields := make(map[string]string, len(h.Fields))
 	for i := range h.Fields {
 		fields[string(h.Name(i))] = string(h.Value(i))

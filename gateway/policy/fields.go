@@ -52,6 +52,13 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 	}
 }
 
+// DelayReset keeps the X-RateLimit-Reset that AddFields has added from being earlier than a Retry-After of so many seconds.
+func (b *Bill) DelayReset(h *http1.Head, seconds int64) {
+	if b.set != nil && b.set.conf.Headers.Legacy {
+		limitfields.DelayReset(h, seconds, b.set.conf.Headers.LegacyReset == "unix")
+	}
+}
+
 // appendShown appends the other uses that the RateLimit fields show. shown has the tightest.
 func (b *Bill) appendShown(shown []int, ds []limiter.Decision) []int {
 	for i := range ds {

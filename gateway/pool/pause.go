@@ -82,7 +82,7 @@ func pauseAsked(response *http1.Head, now time.Time) (time.Duration, bool) {
 	if serverNow, err := http.ParseTime(string(date)); err == nil {
 		now = serverNow
 	}
-	return parseRetryAfter(string(value), now)
+	return http1.ParseRetryAfter(string(value), now)
 }
 
 func isNotDecimal(r rune) bool { return r != '.' && (r < '0' || r > '9') }

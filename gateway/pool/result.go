@@ -196,19 +196,7 @@ func restAsked(response *http1.Head, c grpc.Code) (time.Duration, bool) {
 		return d, d > 0
 	}
 	if v, ok := response.Lookup("retry-after"); ok {
-		return parseRetryAfter(http1.View(v), time.Now())
+		return http1.ParseRetryAfter(http1.View(v), time.Now())
 	}
 	return 0, false
-}
-
-// parseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3).
-func parseRetryAfter(v string, now time.Time) (time.Duration, bool) {
-	if s, err := strconv.ParseUint(v, 10, 31); err == nil {
-		return time.Duration(s) * time.Second, true
-	}
-	t, err := http.ParseTime(v)
-	if err != nil {
-		return 0, false
-	}
-	return max(0, t.Sub(now)), true
 }

@@ -26,7 +26,7 @@ var corsFields = []string{"access-control-allow-origin", "access-control-allow-c
 	"access-control-allow-headers", "access-control-max-age"}
 
 // exposedFields are the fields of the gateway's own that scripts may read.
-const exposedFields = "Retry-After, RateLimit, RateLimit-Policy, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, Weir-Reason, Grpc-Status, Grpc-Message"
+const exposedFields = "Retry-After, RateLimit, RateLimit-Policy, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, Weir-Reason, Grpc-Status, Grpc-Message, Grpc-Status-Details-Bin"
 
 func compileCORS(c *config.CORS) *CORS {
 	list := func(from []string, spell func(string) string) (to []string) {

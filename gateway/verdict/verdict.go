@@ -201,7 +201,7 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 		switch d := v.Retry; {
 		case d == limiter.Unknown: // when other requests end
 			return time.Second, 2 * time.Second, true
-		case d > grpc.MaxPushback:
+		case d == limiter.Never:
 			return grpc.Never, 0, true
 		default:
 			return d, min(d/10+50*time.Millisecond, maxSpread*time.Second), true

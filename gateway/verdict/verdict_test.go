@@ -57,7 +57,7 @@ func TestRetryWait(t *testing.T) {
 	f("less than a millisecond", limited(time.Microsecond), 1, 51, true)
 	f("an hour", limited(time.Hour), 3_600_000, 3_660_000, true)
 	f("never", limited(limiter.Never), -1, -1, true)
-	f("longer than clients count", limited(100*24*time.Hour), -1, -1, true)
+	f("a month", limited(30*24*time.Hour), 2_592_000_000, 2_592_060_000, true)
 	f("when others are done", limited(limiter.Unknown), 1000, 3000, true)
 	f("shed", Verdict{Reason: Shed, Retry: 2 * time.Second}, 2000, 5000, true)
 	f("no room", Verdict{Reason: QueueFull}, 1000, 3000, true)

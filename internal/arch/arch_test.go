@@ -65,7 +65,7 @@ var owners = map[string][]string{
 	"github.com/valyala/fasthttp":         {"gateway/client/fastedge", "internal/cli/loadgen"},
 	"go.etcd.io/bbolt":                    {"internal/files/store"},
 	"go.yaml.in/yaml/v4":                  {"internal/config"},
-	"google.golang.org/protobuf":          {"gateway/rls", "internal/net/orca", "internal/telemetry/otlp"},
+	"google.golang.org/protobuf":          {"gateway/rls", "internal/net/grpc", "internal/net/orca", "internal/telemetry/otlp"},
 }
 
 // shared are the libraries that any package may import, like the standard library.

@@ -81,6 +81,12 @@ func serve(t *testing.T) *peer {
 
 // through runs a gateway before peers, with these settings of the pool and at the top level, and returns a client with a service config.
 func through(t *testing.T, pool, rest, service string, peers ...*peer) (c testgrpc.TestServiceClient, admin string) {
+	cc, admin := dialThrough(t, pool, rest, service, peers...)
+	return testgrpc.NewTestServiceClient(cc), admin
+}
+
+// dialThrough is through for any service.
+func dialThrough(t *testing.T, pool, rest, service string, peers ...*peer) (cc *grpc.ClientConn, admin string) {
 	dir, ports := t.TempDir(), freePorts(t, 2)
 	var endpoints []string
 	for _, p := range peers {
@@ -119,7 +125,7 @@ telemetry: {access_log: {output: access.log}}
 		resp.Body.Close()
 		return resp.StatusCode == 200
 	})
-	return testgrpc.NewTestServiceClient(cc), admin
+	return cc, admin
 }
 
 func until(t *testing.T, what string, ok func() bool) {

@@ -3,6 +3,7 @@ package limits
 import (
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,5 +123,33 @@ policies:
 	harness.Fetch(t, "GET", w.URL("/"), "", "X-Key: queued")
 	if most, got := time.Since(<-released)+time.Millisecond, spent("queued"); got > most {
 		t.Errorf("a queued request costs %v, want at most %v", got, most)
+	}
+}
+
+func TestResetIsNoEarlierThanRetryAfter(t *testing.T) {
+	t.Parallel()
+	w := harness.Start(t, harness.Base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, demo: {}}]
+routes:
+  - {name: fallback, match: {path: /fallback}, pool: up, fallback: {on: [limited], respond: {body: later}}}
+  - {name: all, pool: up}
+headers: {legacy: true}
+policies:
+  - {name: short, limit: 1, window: 1m}
+  - {name: daily, limit: 1, window: 24h}
+`, nil)
+	harness.Fetch(t, "GET", w.URL("/"), "")
+	for _, path := range []string{"/", "/fallback"} {
+		resp, _ := harness.Fetch(t, "GET", w.URL(path), "")
+		retry, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
+		reset, _ := strconv.Atoi(resp.Header.Get("X-RateLimit-Reset"))
+		if retry < 80_000 || reset != retry {
+			t.Errorf("%s: Retry-After is %d and X-RateLimit-Reset %d, want about a day for both", path, retry, reset)
+		}
+	}
+	_, body := w.Admin("POST", "/api/v1/check", `{"key": "a", "endpoint": "/"}`)
+	if !regexp.MustCompile(`"X-RateLimit-Reset": ?"8\d{4}"`).MatchString(body) {
+		t.Errorf("a check returns %s, want a reset in about a day", body)
 	}
 }

@@ -3,6 +3,7 @@
 package limitfields
 
 import (
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,9 @@ func (l *Legacy) AddTo(h *http1.Head) {
 	if left, ok := firstNumber(remaining); !ok || left > float64(l.Requests) {
 		take(h, "x-ratelimit-used") // It would contradict the other numbers.
 		l.addOwn(h)
+		if h.Status >= http.StatusBadRequest {
+			DelayReset(h, retryAfter(h), l.Unix)
+		}
 		return
 	}
 	if limit != nil {
@@ -62,6 +66,27 @@ func (l *Legacy) addOwn(h *http1.Head) {
 	default:
 		h.AddInt(resetName, int64((l.Reset+time.Second-1)/time.Second))
 	}
+}
+
+// DelayReset moves h's X-RateLimit-Reset to so many seconds from now, if it is earlier. Some clients wait for that header instead
+// of Retry-After.
+func DelayReset(h *http1.Head, seconds int64, unix bool) {
+	i := h.Next("x-ratelimit-reset", 0)
+	if i < 0 || seconds <= 0 {
+		return
+	}
+	earliest := convertReset(float64(seconds), unix, time.Now())
+	if reset, err := strconv.ParseInt(http1.View(h.Value(i)), 10, 64); err == nil && reset < earliest {
+		h.Remove(i)
+		h.AddInt(resetName, earliest)
+	}
+}
+
+// retryAfter returns the seconds in h's Retry-After, or 0.
+func retryAfter(h *http1.Head) int64 {
+	value, _ := h.Lookup("retry-after")
+	wait, _ := http1.ParseRetryAfter(http1.View(value), time.Now())
+	return int64((wait + time.Second - 1) / time.Second)
 }
 
 // take removes the fields of a lower-case name from h, and returns their values.

@@ -1,9 +1,12 @@
 package limitfields
 
 import (
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"weir/internal/net/http1"
@@ -93,4 +96,33 @@ func TestMergeLists(t *testing.T) {
 	f([]string{`ratelimit: "app";r=6`, `ratelimit-policy: "app";q=7`}, `"own";q=9, "app";q=7`, `"own";r=5, "app";r=6`)
 	f([]string{`RateLimit: "app"; r=4; t=1`, `RateLimit: day;r=8`}, `"own";q=9`, `"app"; r=4; t=1, day;r=8, "own";r=5`)
 	f([]string{`RateLimit: limit=100, remaining=1, reset=5`, `RateLimit-Policy: 100;w=60`}, `"own";q=9`, `"own";r=5`)
+}
+
+func TestResetIsNoEarlierThanTheApplicationsRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := func(status int, retryAfter string, unix bool, want int64) {
+			t.Helper()
+			l := Legacy{Renews: true, Reset: 3 * time.Second, Decided: time.Now(), Unix: unix}
+			got := edited(t, []string{"Retry-After: " + retryAfter}, func(h *http1.Head) {
+				h.Status = status
+				l.AddTo(h)
+			})
+			if len(got) != 4 || got[3] != fmt.Sprint("X-RateLimit-Reset: ", want) {
+				t.Errorf("%d with Retry-After %q gives %q, want a reset of %d", status, retryAfter, got, want)
+			}
+		}
+		f(429, "60", false, 60)
+		f(503, "60", true, time.Now().Unix()+60)
+		f(429, time.Now().Add(time.Hour).UTC().Format(http.TimeFormat), false, 3600)
+		f(429, "1", false, 3)
+		f(429, "soon", false, 3)
+		f(202, "60", false, 3) // It says when to poll.
+	})
+}
+
+func TestDelayResetAddsNoHeader(t *testing.T) {
+	got := edited(t, []string{"X-RateLimit-Limit: 1"}, func(h *http1.Head) { DelayReset(h, 60, false) })
+	if len(got) != 1 {
+		t.Errorf("got %q, want no reset for a limit that never renews", got)
+	}
 }

@@ -179,14 +179,41 @@ func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
 	valid := slices.Concat(l.keys, composingKeys[l.defaults.Type()])
 	meant := nearest(key.Value, valid)
 	known := "valid keys are " + strings.Join(valid, ", ")
-	if meant != "" {
+	section := d.sectionOf(l)
+	if foreign := findForeignKey(section, key.Value); foreign != nil {
+		meant = foreign.keyIn(section)
+		known = foreign.advice()
+	} else if meant != "" {
 		known = "did you mean " + meant + "?"
+	}
+	if meant != "" {
 		given[meant] = true
 		d.path = append(d.path, meant)
 		d.faults.mark(d.where())
 		d.path = d.path[:len(d.path)-1]
 	}
 	d.fault(key, "unknown key %s: %s", quote(key.Value), known)
+}
+
+// sectionOf returns the section of the mapping that is being decoded. The path in an API request begins at its body.
+func (d *decoder) sectionOf(l *layout) string {
+	switch t := l.defaults.Type(); {
+	case t == reflect.TypeFor[Policy]():
+		return "policies"
+	case len(d.path) == 0 && t != reflect.TypeFor[Config]():
+		return ""
+	}
+	return sectionAt(d.path)
+}
+
+// notSingle records a list or a mapping in place of a single value.
+func (d *decoder) notSingle(n *yaml.Node, f *field) {
+	advice := fmt.Sprintf("use `%s: value`", f.key)
+	section := sectionAt(d.path[:max(0, len(d.path)-1)])
+	if foreign := findForeignKey(section, f.key); foreign != nil && foreign.keyIn(section) != f.key {
+		advice = foreign.advice()
+	}
+	d.fault(n, "expected a single value, but found %s; %s", describe(n), advice)
 }
 
 // member decodes the value of a field and refuses what this version does not do yet.
@@ -255,7 +282,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 // scalar decodes a single value, expanding variables and reading secrets from files.
 func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.ScalarNode {
-		d.fault(n, "expected a single value, but found %s; use `%s: value`", describe(n), f.key)
+		d.notSingle(n, f)
 		return
 	}
 	text, problem := n.Value, ""

@@ -34,7 +34,8 @@ routes: [{name: limited, match: {path: /limited}, pool: api}, {name: api, pool: 
 policies: [{name: limited, routes: [limited], limit: 1, window: 1h}]
 `
 
-// startPrometheus scrapes some gateways, and returns a function that asks for one number. That is NaN if there is none.
+// startPrometheus scrapes some gateways, as the fleets of two namespaces. It returns a function that asks for one number. That is
+// NaN if there is none.
 func startPrometheus(t *testing.T, gateways []*harness.Weir) (query func(expression string) float64) {
 	term, address := harness.Terminal{T: t, Dir: t.TempDir()}, harness.FreeAddr(t)
 	targets := ""
@@ -42,7 +43,8 @@ func startPrometheus(t *testing.T, gateways []*harness.Weir) (query func(express
 		targets += strconv.Quote(w.Addr("admin")) + ", "
 	}
 	harness.NoError(t, os.WriteFile(filepath.Join(term.Dir, "prometheus.yml"),
-		[]byte("global: {scrape_interval: 1s}\nscrape_configs: [{job_name: weir, static_configs: [{targets: ["+targets+"]}]}]"), 0o600))
+		[]byte("global: {scrape_interval: 1s}\nscrape_configs: [{job_name: weir, static_configs: [{targets: ["+targets+"], labels: {namespace: default}},\n"+
+			"  {targets: ["+targets+"], labels: {namespace: staging}}]}]"), 0o600))
 	term.Start(need.Program(t, "prometheus")+" --config.file prometheus.yml --storage.tsdb.path data --web.listen-address "+address, "ready to receive")
 	return func(expression string) float64 {
 		_, body, _ := harness.TryFetch(harness.PlainClient, "GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape(expression), "")
@@ -80,7 +82,7 @@ func TestLongDemandAndTheManualsQuery(t *testing.T) {
 					harness.NoError(t, err)
 				})
 				time.Sleep(15 * time.Second)
-				demand, servers := query(`sum(weir_pool_demand)`), query(manualsQuery)
+				demand, servers := query(`sum(weir_pool_demand{namespace="default"})`), query(manualsQuery)
 				sending.Wait()
 				t.Logf("a demand of %v permits is off by %s, and takes %v servers", c.permits, harness.Percent(demand/c.permits-1), servers)
 				if !(math.Abs(demand/c.permits-1) <= 0.15) || servers != c.servers {

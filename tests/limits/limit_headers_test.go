@@ -148,7 +148,9 @@ policies:
 			t.Errorf("%s: Retry-After is %d and X-RateLimit-Reset %d, want about a day for both", path, retry, reset)
 		}
 	}
-	_, body := w.Admin("POST", "/api/v1/check", `{"key": "a", "endpoint": "/"}`)
+	const check = `{"key": "a", "policies": ["short", "daily"]}`
+	w.Admin("POST", "/api/v1/check", check)
+	_, body := w.Admin("POST", "/api/v1/check", check)
 	if !regexp.MustCompile(`"X-RateLimit-Reset": ?"8\d{4}"`).MatchString(body) {
 		t.Errorf("a check returns %s, want a reset in about a day", body)
 	}

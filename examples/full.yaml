@@ -381,7 +381,7 @@ routes:                         # the first match wins; weir explain shows which
     rewrite:                    # rewrites the upstream request; prefixes apply first, then the regex
       strip_prefix: ""          # prefix to remove from the path, such as /v1
       #forward_prefix: true     # send the stripped prefix in X-Forwarded-Prefix
-      #fix_location: true       # restore the prefix, port and scheme in the Location header of responses
+      #fix_location: true       # restore the prefix, port and scheme in redirects, and the prefix in cookie paths
       #judge: new_path          # new_path applies policies, blocks and other routes' access controls to the rewritten path; client_path lets this route reach paths that others protect
       prefix: ""                # prefix to add to the path, such as /api
       regex: ""                 # RE2 expression to match against the path, such as ^/u/([0-9]+)

@@ -89,6 +89,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if err = s.compileRouter(rules); err != nil {
 		return nil, err
 	}
+	if err = g.compileDestinations(s, rules); err != nil {
+		return nil, err
+	}
 	s.routeChoices = newRouteChoices(s.Routes)
 	for _, r := range s.Routes {
 		if r.Conf.API == "" {

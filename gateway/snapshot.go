@@ -46,6 +46,7 @@ type Snapshot struct {
 	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
 
 	router         *routing.Router            // Table is router.Table.
+	destinations   *route.Table               // Table for the targets of redirects; nil if no route has fix_location
 	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 	addressSets    iprange.Sets               // of listeners and routes

@@ -47,6 +47,9 @@ type mount struct {
 	forwarded            string
 	endpoint             string // It is empty before one is chosen.
 	isHTTPS              bool   // whether the client uses HTTPS
+
+	listener  string
+	leadsAway func(listener, host, target string) bool // see Route.LeadsAway; may be nil
 }
 
 func (o *Outgoing) mount() mount {
@@ -57,6 +60,8 @@ func (o *Outgoing) mount() mount {
 		added:      strings.TrimSuffix(o.Route.path.Prefix, "/"),
 		forwarded:  o.ForwardedPrefix(),
 		isHTTPS:    o.Request.HTTPS,
+		listener:   o.Request.Listener,
+		leadsAway:  o.Route.LeadsAway,
 	}
 }
 
@@ -84,7 +89,7 @@ func (f *locationFixer) Head(h *http1.Head, at mono.Time) {
 	f.Receiver.Head(h, at)
 }
 
-// FixLocation undoes the route's prefixes in the Location of an endpoint's response.
+// FixLocation undoes the route's prefixes in the Location and the cookies of an endpoint's response.
 func (o *Outgoing) FixLocation(response *http1.Head) {
 	m := o.mount()
 	m.endpoint = o.Visit.Endpoint
@@ -95,6 +100,30 @@ func (m mount) fix(response *http1.Head) {
 	if i := response.Next("location", 0); i >= 0 {
 		response.SetValue(i, m.publicLocation(string(response.Value(i))))
 	}
+	for i := response.Next("set-cookie", 0); i >= 0; i = response.Next("set-cookie", i+1) {
+		cookie := string(response.Value(i))
+		if public := m.publicCookie(cookie); public != cookie {
+			response.SetValue(i, public)
+		}
+	}
+}
+
+// publicCookie maps the Path of a Set-Cookie value. A cookie for the whole site stays, as other applications may share it, and a
+// __Host- cookie needs Path=/. So does one for the whole prefix, which covers the application already.
+func (m mount) publicCookie(cookie string) string {
+	parts := strings.Split(cookie, ";")
+	for i := 1; i < len(parts); i++ { // The first part is the cookie itself, whose name may be path.
+		name, path, _ := strings.Cut(parts[i], "=")
+		path = strings.Trim(path, " \t")
+		isPath := strings.EqualFold(strings.Trim(name, " \t"), "path") && strings.HasPrefix(path, "/")
+		if !isPath || path == "/" || strings.TrimSuffix(path, "/") == m.stripped {
+			continue
+		}
+		if public, ok := m.publicPath(path); ok {
+			parts[i] = name + "=" + public
+		}
+	}
+	return strings.Join(parts, ";")
 }
 
 // publicLocation returns a URL of the endpoint as the client must ask for it. Relative paths and other sites' URLs stay.
@@ -117,13 +146,42 @@ func (m mount) publicLocation(location string) string {
 	default:
 		return location
 	}
-	if m.forwarded == "" || !isBelow(decodedPath(path), decodedPath(m.forwarded)) {
-		if !isBelow(path, m.added) {
-			return location
-		}
-		path = m.stripped + path[len(m.added):]
+	if origin != "" && m.isOtherApplication(path) {
+		return location
 	}
-	return origin + "/" + strings.TrimLeft(path, "/\\\t") // Browsers would read two slashes as the start of a host.
+	if public, ok := m.publicPath(path); ok {
+		return origin + public
+	}
+	return location
+}
+
+// publicPath returns a path of the endpoint as the client must ask for it, or false if the route doesn't lead there.
+func (m mount) publicPath(path string) (_ string, ok bool) {
+	if !m.hasPrefix(path) {
+		if !isBelow(path, m.added) {
+			return "", false
+		}
+		path = path[len(m.added):]
+		if !m.hasPrefix(path) {
+			path = m.stripped + path
+		}
+	}
+	return "/" + strings.TrimLeft(path, "/\\\t"), true // Browsers would read two slashes as the start of a host.
+}
+
+// hasPrefix reports whether an application that was told its prefix has used it, with or without the part of a proxy in front.
+func (m mount) hasPrefix(path string) bool {
+	if m.forwarded == "" {
+		return false
+	}
+	path = decodedPath(path)
+	return isBelow(path, decodedPath(m.forwarded)) || (m.stripped != "" && isBelow(path, decodedPath(m.stripped)))
+}
+
+// isOtherApplication reports whether a path and query on the client's host belong to other servers than the route's.
+func (m mount) isOtherApplication(target string) bool {
+	host := strings.TrimSuffix(m.clientHost, ":"+(&url.URL{Host: m.clientHost}).Port())
+	return m.leadsAway != nil && m.leadsAway(m.listener, strings.ToLower(host), target)
 }
 
 // isRewrittenHost reports whether a host is the one from rewrite.host, with the endpoint's port.
@@ -180,8 +238,8 @@ func decodedPath(path string) string {
 	return path
 }
 
-// isBelow reports whether a path, which may have a query, begins with the whole segments of prefix.
+// isBelow reports whether a path, which may have a query or ;parameters, begins with the whole segments of prefix.
 func isBelow(path, prefix string) bool {
 	rest, ok := strings.CutPrefix(path, prefix)
-	return ok && (rest == "" || strings.IndexByte("/?#", rest[0]) >= 0)
+	return ok && (rest == "" || strings.IndexByte("/?#;", rest[0]) >= 0)
 }

@@ -29,6 +29,9 @@ type Route struct {
 	QueryDimensions   []int    // those of them that go into the query
 	UnseenParams      []string // removed query parameters that the endpoint can't learn in another way
 
+	// LeadsAway reports whether another application serves a path and query. The gateway sets it for fix_location.
+	LeadsAway func(listener, host, target string) bool
+
 	conf *config.Route
 	rewrite
 	unwanted [len(ours)]bool // Request sets or removes it

@@ -312,7 +312,7 @@ type Rewrite struct {
 	Query  QueryRewrite `yaml:"query" doc:"changes to the query parameters sent upstream"`
 
 	ForwardPrefix bool `yaml:"forward_prefix" sparse:"view" doc:"if true, send the stripped prefix in X-Forwarded-Prefix"`
-	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo the 'strip_prefix', 'prefix' and 'host' rewrites in the Location header of responses. A redirect to the client's host also gets the client's port instead of the endpoint's, and https on an HTTPS site"`
+	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo the 'strip_prefix', 'prefix' and 'host' rewrites in the Location header of responses, and the prefixes in a cookie's Path. A redirect to the client's host also gets the client's port instead of the endpoint's, and https on an HTTPS site"`
 
 	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"whether access checks use the original or the rewritten path. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. With client_path, this route may reach paths that other routes protect. Default: client_path, with a warning if this route could bypass another route's controls"`
 }

@@ -245,6 +245,7 @@ func (g *Gateway) compileTargets(s *Snapshot, r *Route) (err error) {
 	if r.Recode, err = recode.Compile(s.Conf, c, s.Rules, &g.recoding, g.hub); err != nil {
 		return err
 	}
+	s.changesTags = s.changesTags || c.Compress.Enabled || r.Recode.ChangesResponse()
 	newCache := func(conf *config.Route, t *transform.Route) *caching.Route {
 		return caching.NewRoute(s.cache, conf, s.Rules, t, r.Recode, g.hub)
 	}

@@ -133,8 +133,13 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = relay.Prepare(); v.Refuses() {
 		return v
 	}
-	if relay.Buffers(p.Conf) {
-		if v = relay.Buffer(&g.spool); v.Refuses() {
+	if !x.request.Bodiless {
+		if relay.Buffers(p.Conf) {
+			v = relay.Buffer(&g.spool)
+		} else if x.request.Head.Chunked {
+			v = relay.FindLength(p.Conf)
+		}
+		if v.Refuses() {
 			return v
 		}
 	}

@@ -184,6 +184,11 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		route.Switches.Decide(req)
 	}
 
+	// The cache and the endpoint must get the entity tags that they know. (package recode)
+	if x.snapshot.changesTags {
+		relay.RestoreTags()
+	}
+
 	// Is the response stored? A hit counts at the limits, and takes no seat. (package caching)
 	if cache != nil && !x.HasOtherRoutes() {
 		var found bool

@@ -105,7 +105,7 @@ func TestCompress(t *testing.T) {
 			if h.Get("Content-Encoding") != coding || method != "HEAD" && len(plain(t, resp, got)) != n {
 				t.Errorf("%s %s for %s: %v, %d bytes", method, query, accept, h, len(got))
 			}
-			changed := h.Get("ETag") == `W/"1"` && h.Get("Content-Digest")+h.Get("Accept-Ranges")+h.Get("Content-Md5") == ""
+			changed := h.Get("ETag") == `W/"1~weir"` && h.Get("Content-Digest")+h.Get("Accept-Ranges")+h.Get("Content-Md5") == ""
 			if changed != (coding != "") || coding == "" && h.Get("ETag") != `"1"` {
 				t.Errorf("%s %s for %s: %v", method, query, accept, h)
 			}
@@ -174,7 +174,7 @@ func TestCompressNotModified(t *testing.T) {
 			t.Errorf("%s: %d %v", accept, resp.StatusCode, h)
 		}
 	}
-	f("gzip", `W/"1"`)
+	f("gzip", `W/"1~weir"`)
 	f("identity", `"1"`)
 }
 
@@ -298,12 +298,12 @@ func TestStoredCompressed(t *testing.T) {
 	for _, size := range []int{3000, 600000} {
 		n.Store(0)
 		query := fmt.Sprintf("n=%d", size)
-		f("GET", query, "gzip", 200, "gzip", `W/"1"`, size)
-		f("GET", query, "gzip", 200, "gzip", `W/"1"`, size)
-		f("GET", query, "br", 200, "br", `W/"1"`, size)
+		f("GET", query, "gzip", 200, "gzip", `W/"1~weir"`, size)
+		f("GET", query, "gzip", 200, "gzip", `W/"1~weir"`, size)
+		f("GET", query, "br", 200, "br", `W/"1~weir"`, size)
 		f("GET", query, "identity", 200, "", `"1"`, size)
-		f("HEAD", query, "zstd", 200, "zstd", `W/"1"`, 0)
-		f("GET", query, "zstd", 304, "", `W/"1"`, 0, `If-None-Match: W/"1"`)
+		f("HEAD", query, "zstd", 200, "zstd", `W/"1~weir"`, 0)
+		f("GET", query, "zstd", 304, "", `W/"1~weir"`, 0, `If-None-Match: W/"1~weir"`)
 		f("GET", query, "gzip", 206, "", `"1"`, 100, "Range: bytes=100-199")
 	}
 	nothingHeld(t, g)

@@ -97,13 +97,13 @@ func TestRequestJSON(t *testing.T) {
 		const body, want = `{"secret":1,"user":{"id":7}}`, `{"account":{"id":7},"by":{"path":"/a"},"n":1}`
 		f(sent{body: body, fields: []string{asJSON}}, "45 "+want+"  ")
 		f(sent{body: body, fields: []string{"Content-Type: application/problem+JSON; charset=utf-8"}}, "45 "+want+"  ")
-		f(sent{body: body, chunked: true, fields: []string{asJSON}}, "-1 "+want+"  ")
+		f(sent{body: body, chunked: true, fields: []string{asJSON}}, "45 "+want+"  ")
 		f(sent{body: body, chunked: true, trailer: "X-End: yes", fields: []string{asJSON}}, "-1 "+want+"  yes")
-		f(sent{body: body, chunked: true, trailer: "Content-Digest: y", fields: []string{asJSON}}, "-1 "+want+"  ")
+		f(sent{body: body, chunked: true, trailer: "Content-Digest: y", fields: []string{asJSON}}, "45 "+want+"  ")
 		f(sent{body: body, fields: []string{"Content-Type: text/plain"}}, "28 "+body+" sha-256=:x: ")
 		f(sent{body: body, fields: []string{"Content-Type: text/plain", asJSON}}, "45 "+want+"  ") // a server may read the last
 		f(sent{body: body, fields: []string{"Content-Type: application/grpc+json"}}, "28 "+body+" sha-256=:x: ")
-		f(sent{chunked: true, fields: []string{asJSON}}, "-1  sha-256=:x: ")
+		f(sent{chunked: true, fields: []string{asJSON}}, "0  sha-256=:x: ")
 	})
 }
 
@@ -214,15 +214,15 @@ func TestAnswerJSON(t *testing.T) {
 			return resp
 		}
 		want := func(path string) string { return `{"a":[1, 2],"for":"` + path + `"}` }
-		f("GET", "/", 200, want("/"), "22", `W/"1"`)
-		f("GET", "/pieces", 200, want("/pieces"), "28", `W/"1"`)
-		f("GET", "/error", 418, want("/error"), "27", `W/"1"`)
-		f("HEAD", "/", 200, "", "", `W/"1"`)
-		f("GET", "/304", 304, "", "", `W/"1"`)
+		f("GET", "/", 200, want("/"), "22", `W/"1~weir"`)
+		f("GET", "/pieces", 200, want("/pieces"), "28", `W/"1~weir"`)
+		f("GET", "/error", 418, want("/error"), "27", `W/"1~weir"`)
+		f("HEAD", "/", 200, "", "", `W/"1~weir"`)
+		f("GET", "/304", 304, "", "", `W/"1~weir"`)
 		f("GET", "/204", 204, "", "", `"1"`)
 		f("GET", "/empty", 200, "", "0", `"1"`)
 		f("GET", "/text", 200, `{"secret":1,"a":[1, 2]}`, "23", `"1"`)
-		resp := f("GET", "/trailers", 200, want("/trailers"), "any", `W/"1"`)
+		resp := f("GET", "/trailers", 200, want("/trailers"), "any", `W/"1~weir"`)
 		if resp.Trailer.Get("X-End") != "yes" || resp.Trailer.Get("Content-Digest") != "" {
 			t.Errorf("trailers %v", resp.Trailer)
 		}

@@ -27,14 +27,14 @@ func TestStoredJSON(t *testing.T) {
 	f := func(path, who string, asked int64, status int, want string, fields ...string) {
 		t.Helper()
 		resp, got := get(t, g, path, append(fields, "X-Who: "+who)...)
-		if resp.StatusCode != status || got != want || n.Load() != asked || resp.Header.Get("ETag") != `W/"1"` {
+		if resp.StatusCode != status || got != want || n.Load() != asked || resp.Header.Get("ETag") != `W/"1~weir"` {
 			t.Errorf("%s for %s: %d %s, %v, asked %d times", path, who, resp.StatusCode, got, resp.Header, n.Load())
 		}
 	}
 	f("/", "ann", 1, 200, `{"a":2,"for":"ann"}`)
 	f("/", "bob", 1, 200, `{"a":2,"for":"bob"}`)
 	f("/", "bob", 1, 200, `{"a":2,"for":"bob"}`, "Range: bytes=2-9") // of the bytes that are stored
-	f("/", "bob", 1, 304, ``, `If-None-Match: W/"1"`)
+	f("/", "bob", 1, 304, ``, `If-None-Match: W/"1~weir"`)
 	f("/old", "ann", 2, 200, `{"a":2,"for":"ann"}`)
 	f("/old", "bob", 3, 200, `{"a":2,"for":"bob"}`) // validated
 	nothingHeld(t, g)

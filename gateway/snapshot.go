@@ -47,6 +47,7 @@ type Snapshot struct {
 
 	router         *routing.Router            // Table is router.Table.
 	destinations   *route.Table               // Table for the targets of redirects; nil if no route has fix_location
+	changesTags    bool                       // whether a route may change the entity tags of responses
 	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 	addressSets    iprange.Sets               // of listeners and routes

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"io"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -241,6 +242,33 @@ func (x *Exchange) Next() (piece []byte, err error) {
 	}
 	return piece, err
 }
+
+// NextBy is Next, but returns http1.ErrMore if nothing has arrived by due. The body can be read on after that.
+func (x *Exchange) NextBy(due mono.Time) (piece []byte, err error) {
+	if piece, err = x.body.NextHere(); err != http1.ErrMore {
+		return piece, err
+	}
+	err = x.awaitBody(func() (n int, err error) {
+		allowed := x.ch.ReadDue()
+		if s, isHTTP2 := x.ch.stream.(*stream); isHTTP2 { // A read that times out would end the stream's body.
+			if !s.AwaitData(due.Sub(mono.Now())) {
+				return 0, http1.ErrMore
+			}
+		} else if allowed == 0 || due < allowed {
+			x.ch.ReadBy(due)
+			defer x.ch.ReadBy(allowed)
+		}
+		piece, err = x.body.Next()
+		if errors.Is(err, os.ErrDeadlineExceeded) && x.ch.ReadDue() != allowed {
+			err = http1.ErrMore
+		}
+		return len(piece), err
+	})
+	return piece, err
+}
+
+// AwaitsContinue reports whether the client sends its body only after 100 Continue.
+func (x *Exchange) AwaitsContinue() bool { return x.expect }
 
 // Buffer reads a short body of known length to its end, and returns it without copying. It is valid until the exchange ends.
 func (x *Exchange) Buffer() ([]byte, error) {

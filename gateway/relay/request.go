@@ -44,7 +44,7 @@ type Route struct {
 // Relay moves the bytes of one exchange. It belongs to one goroutine, and can be reused after Reset. The calls come in this order:
 //
 //	ReadAhead, if the limits need the body
-//	Prepare, then Buffer if the pool or the route asks for it
+//	Prepare, then Buffer if the pool or the route asks for it, or else FindLength
 //	Attempt, and Discard before the next one
 //	ChangeResponse, then Deliver or Discard; or Finish, if the attempt is Unfinished
 type Relay struct {
@@ -169,6 +169,19 @@ func (r *Relay) recoder() *recode.Coder {
 		r.coder = r.route.Recode.AcquireFor(r.Memory)
 	}
 	return r.coder
+}
+
+// RestoreTags undoes what changing a body has done to the entity tags that the client sends back. A save may take another route
+// than the read before it, but a GET got its tag from its own route.
+func (r *Relay) RestoreTags() {
+	head := r.Request.Head
+	switch {
+	case r.route.Recode == nil && r.Request.Method() == http.MethodGet:
+		return
+	case r.route.Recode != nil && head.Next("if-none-match", 0) >= 0:
+		r.recoder().NoteHeldTags(head)
+	}
+	recode.RestoreTags(head)
 }
 
 // Prepare gets the request body ready for the first attempt. It reads a small body whole. Of a chunked one it decodes what has

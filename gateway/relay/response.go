@@ -22,7 +22,7 @@ import (
 )
 
 // ChangeResponse reads and changes the JSON of the last attempt's response, before any of it is sent. A response that can't be
-// changed is discarded, and still billed: the endpoint has done the work.
+// changed is discarded, except for an error's head. It is still billed: the endpoint has done the work.
 func (r *Relay) ChangeResponse() verdict.Verdict {
 	coder := r.recoder()
 	coder.BeginResponse()
@@ -58,6 +58,11 @@ func (r *Relay) ChangeResponse() verdict.Verdict {
 		r.Bill.Ending = r.endingBy(v.Reason)
 		readsOn := v.Reason != verdict.UpstreamTimeout && v.Reason != verdict.ClientGone
 		r.Bill.Correct(0, readsOn && r.meterRest(readOnRefused))
+		if v.Reason != verdict.ClientGone && coder.Withhold(r.Response.Status) {
+			r.Cache.Leave()
+			r.spoiled = r.spoiled || !r.conn.Body.Done()
+			return verdict.Verdict{}
+		}
 		r.Discard()
 	}
 	return v
@@ -97,6 +102,7 @@ func (r *Relay) Deliver() {
 	held := body.Here() && (r.limits == nil || body.Done()) // A limit may have to hold back some of its messages.
 	if r.coder != nil && r.coder.Whole {
 		whole = r.coder.Plain
+		held = held || r.coder.Withheld
 		recode.DropOutdated(&body.Trailers)
 		if !trailed {
 			h.Length = int64(len(whole))
@@ -146,7 +152,7 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 	}
 	body := &r.conn.Body
 	isEventStream := !r.relaysCall() && tunnel.IsEventStream(r.Response)
-	if body.Left() < 0 && !r.relaysCall() && r.hasType(messageTypes) {
+	if body.Left() < 0 && !r.relaysCall() && hasType(r.Response, messageTypes) {
 		r.Visit.NoteStream(r.SentMethod())
 	}
 	if body.Left() < 0 && isEventStream {
@@ -466,9 +472,9 @@ var messageTypes = []string{"text/event-stream", "application/x-ndjson", "applic
 // streamTypes begin the content types of responses that may stay silent for long.
 var streamTypes = append([]string{"application/grpc"}, messageTypes...)
 
-// hasType reports whether the response's content type begins with one of the prefixes.
-func (r *Relay) hasType(prefixes []string) bool {
-	contentType, _ := r.Response.Lookup("content-type")
+// hasType reports whether a message's content type begins with one of the prefixes.
+func hasType(h *http1.Head, prefixes []string) bool {
+	contentType, _ := h.Lookup("content-type")
 	return slices.ContainsFunc(prefixes, func(prefix string) bool {
 		return len(contentType) >= len(prefix) && http1.EqualFold(contentType[:len(prefix)], prefix)
 	})
@@ -479,7 +485,7 @@ func (r *Relay) hasType(prefixes []string) bool {
 func (r *Relay) isStream() bool {
 	route := r.route.Conf
 	isForStreams := route.Hold == "headers" || route.Stream.IdleTimeout != nil
-	return r.hasType(streamTypes) || (isForStreams && r.conn.Body.Left() < 0)
+	return hasType(r.Response, streamTypes) || (isForStreams && r.conn.Body.Left() < 0)
 }
 
 // exceedsTotal reports whether the pool's timeout.total has passed.

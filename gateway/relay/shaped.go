@@ -18,7 +18,7 @@ const (
 // KeepsServerBusy reports whether the server works on the response until it ends: the route says so, or it is a model's stream.
 // Under a shaping rule, such a response keeps its permit until the rule delays it.
 func (r *Relay) KeepsServerBusy() bool {
-	isGenerated := r.SentMethod() == http.MethodPost && r.conn.Body.Left() < 0 && r.hasType(messageTypes)
+	isGenerated := r.SentMethod() == http.MethodPost && r.conn.Body.Left() < 0 && hasType(r.Response, messageTypes)
 	return isGenerated || r.Visit.Overrides.HoldsBody()
 }
 

@@ -35,7 +35,10 @@ func (r *Relay) DeliverStored() (v verdict.Verdict) {
 		}
 		if v.Refuses() {
 			r.Failure = "cache: " + v.Detail
-			return v
+			if !r.coder.Withhold(a.Status) {
+				return v
+			}
+			v = verdict.Verdict{}
 		}
 		body = r.coder.Prepare(h, h, body, true, true, r.Request)
 	}

@@ -84,8 +84,8 @@ routes:
   - {name: streamed, match: {query: [{name: streamed}]}, pool: django, buffer_requests: false}
   - {name: site, pool: django}
 `, map[string]string{"up": harness.StartWSGI(t, "django_app.py", 2).Addr})
-	const chunked = " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"
-	for target, want := range map[string]string{"/": "3 bytes", "/?streamed": "0 bytes"} {
+	chunked := " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5000\r\n" + strings.Repeat("x", 0x5000) + "\r\n0\r\n\r\n"
+	for target, want := range map[string]string{"/": "20480 bytes", "/?streamed": "0 bytes"} {
 		if resp := harness.Dial(t, w.Addr("web")).Ask("POST " + target + chunked); string(resp.Body) != want {
 			t.Errorf("%s: Django read %s, want %s", target, resp.Body, want)
 		}

@@ -444,18 +444,9 @@ fetch('/report', {method: 'POST', body: size + ' ' + refused.status});
 	public, _ := x509.MarshalPKIXPublicKey(pair.Leaf.PublicKey)
 	pin := sha256.Sum256(public)
 	_, port, _ := net.SplitHostPort(r.Addr("web"))
-	browser := exec.Command(need.Program(t, "chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server",
-		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir="+t.TempDir(),
-		"--host-resolver-rules=MAP a.test 127.0.0.1, MAP * ~NOTFOUND",
+	openInChromium(t, "https://a.test:"+port+"/",
 		"--ignore-certificate-errors-spki-list="+base64.StdEncoding.EncodeToString(pin[:]),
-		"--origin-to-force-quic-on=a.test:1", // another port: this only lets the host use QUIC with a private root
-		"https://a.test:"+port+"/")
-	browser.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := browser.Start(); err != nil {
-		t.Fatalf("%v", err)
-	}
-	defer browser.Wait()
-	defer syscall.Kill(-browser.Process.Pid, syscall.SIGKILL)
+		"--origin-to-force-quic-on=a.test:1") // another port: this only lets the host use QUIC with a private root
 	select {
 	case got := <-report:
 		if got != "3 weir 5000000 429" {

@@ -84,7 +84,7 @@ func TestRecodeWithCurl(t *testing.T) {
 			}
 		}
 		f("/sent/a?debug=1&q=2&tenant=evil", []string{`"POST /sent/a?q=2\u0026tenant=a%26b"`}, nil, "-H", "x-tenant: a&b")
-		f("/json/a", []string{`"body":"{\"user\":{\"uid\":1},\"by\":{\"tenant\":\"acme\"}}"`, `"for":"acme"`, `etag: w/"1"`}, []string{"hush"},
+		f("/json/a", []string{`"body":"{\"user\":{\"uid\":1},\"by\":{\"tenant\":\"acme\"}}"`, `"for":"acme"`, `etag: w/"1~weir"`}, []string{"hush"},
 			"-H", "content-type: application/json", "-H", "x-tenant: acme", "-d", `{"debug":1,"user":{"id":1}}`)
 		f("/json/a", []string{" 400", "not a JSON document"}, nil, "-H", "content-type: application/json", "-d", `{"debug":1`)
 		f("/json/a?as=broken", []string{" 502", "weir-reason: upstream_error", "not a JSON document"}, []string{"hush"})
@@ -93,10 +93,10 @@ func TestRecodeWithCurl(t *testing.T) {
 			f("/json/cached?cc=max-age=60", []string{"content-encoding: ", "vary: accept-encoding", `"for":"` + tenant + `"`}, []string{"hush"}, "--compressed", "-H", "x-tenant: "+tenant)
 		}
 		for _, coding := range []string{"gzip", "br", "zstd"} {
-			f("/a", []string{"content-encoding: " + coding, `etag: w/"1"`, `"line":"GET /a"`}, []string{"accept-ranges"}, "--compressed", "-H", "accept-encoding: "+coding)
+			f("/a", []string{"content-encoding: " + coding, `etag: w/"1~weir"`, `"line":"GET /a"`}, []string{"accept-ranges"}, "--compressed", "-H", "accept-encoding: "+coding)
 		}
 		f("/a", []string{"vary: accept-encoding", `etag: "1"`}, []string{"content-encoding"})
-		f("/a", []string{"content-encoding: gzip", `etag: w/"1"`}, []string{"more more"}, "-I", "-H", "accept-encoding: gzip")
+		f("/a", []string{"content-encoding: gzip", `etag: w/"1~weir"`}, []string{"more more"}, "-I", "-H", "accept-encoding: gzip")
 	}
 	if n := s.Hits.Load(); n != 10+9 { // what is cached once
 		t.Errorf("the endpoint was asked %d times", n)

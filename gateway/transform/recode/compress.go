@@ -13,6 +13,10 @@ const maxAtOnce = 256 << 10
 // response's head as it came. body is all of the body if held, and final says that no trailers follow it. Prepare returns the body
 // to send. If Encoding is true afterwards, all bytes still have to go through Encode.
 func (c *Coder) Prepare(h, source *http1.Head, body []byte, held, final bool, req *request.Request) []byte {
+	if c.Withheld {
+		c.describeNoBody(h)
+		return nil
+	}
 	r, status, length := c.route, h.Status, h.Length
 	if c.changed {
 		body = c.made
@@ -64,13 +68,17 @@ func (c *Coder) Prepare(h, source *http1.Head, body []byte, held, final bool, re
 	}
 
 	// Edit the head. A changed body has other digests, and its tag can only be weak.
+	heldTags := ""
+	if status == 304 {
+		heldTags = c.heldTags
+	}
 	e := &c.edited
 	e.BeginResponse(status, http1.View(h.Reason()))
 	for i := range h.Fields {
 		switch name := h.Name(i); {
 		case varies && http1.EqualFold(name, "vary"): // merged into one below
 		case changed && http1.EqualFold(name, "etag"):
-			if tag, ok := compress.AppendWeakTag(req.Scratch[:0], http1.View(h.Value(i))); ok {
+			if tag, ok := appendChangedTag(req.Scratch[:0], http1.View(h.Value(i)), heldTags); ok {
 				req.Scratch = tag
 				e.Add("ETag", http1.View(tag))
 			}
@@ -87,6 +95,21 @@ func (c *Coder) Prepare(h, source *http1.Head, body []byte, held, final bool, re
 	e.Length = h.Length
 	*h, *e = *e, *h
 	return body
+}
+
+// describeNoBody removes all that a head says about its body.
+func (c *Coder) describeNoBody(h *http1.Head) {
+	e := &c.edited
+	e.BeginResponse(h.Status, http1.View(h.Reason()))
+	for i := range h.Fields {
+		name := h.Name(i)
+		describesBody := outdated(name) || http1.EqualFold(name, "content-type") || http1.EqualFold(name, "etag")
+		if !describesBody && !http1.EqualFold(name, "trailer") {
+			e.AddFrom(h, i)
+		}
+	}
+	e.Length = 0
+	*h, *e = *e, *h
 }
 
 // startEncoder starts an encoder if there is memory for one.

@@ -103,7 +103,24 @@ func (d *Document) Concerns(h *http1.Head, length int64) (bool, verdict.Verdict)
 }
 
 // BeginResponse forgets the request's JSON, or an earlier response's.
-func (c *Coder) BeginResponse() { c.Plain, c.Whole, c.changed = c.Plain[:0], false, false }
+func (c *Coder) BeginResponse() {
+	c.Plain = c.Plain[:0]
+	c.Whole = false
+	c.Withheld = false
+	c.changed = false
+}
+
+// Withhold drops the body of an error response that can't be changed, and reports whether the status is an error's. The client
+// still learns from a 401 or 429 what to do, whereas a success without its body would mislead it.
+func (c *Coder) Withhold(status int) bool {
+	if status < 400 {
+		return false
+	}
+	c.Plain = c.Plain[:0]
+	c.Whole = true
+	c.Withheld = true
+	return true
+}
 
 // Take adds a piece of a response's JSON to Plain.
 func (c *Coder) Take(piece []byte) verdict.Verdict {

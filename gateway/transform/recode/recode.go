@@ -1,5 +1,5 @@
 // Package recode changes bodies on their way: the JSON of requests and responses, and the compression of responses. Its memory is
-// bounded for all requests together. JSON that can't be changed is refused, because it may hold what was to be removed.
+// bounded for all requests together. JSON that can't be changed is never sent on, because it may hold what was to be removed.
 //
 // Limits and the cache see a response before it is changed. A stored response is changed anew for each client.
 package recode
@@ -137,7 +137,9 @@ func (r *Route) Describe() (changes []string) {
 // Coder changes the bodies of one exchange. It belongs to one goroutine.
 type Coder struct {
 	Plain []byte // JSON as it came
-	Whole bool   // Plain is a response, read to its end
+	Whole bool   // Plain is a response, read to its end or withheld
+
+	Withheld bool // the response goes without its body; see Withhold
 
 	route   *Route
 	hold    budget.Hold // the request's, which counts the same bytes for its pool; may be nil
@@ -146,6 +148,8 @@ type Coder struct {
 	edited  http1.Head
 	counted bool  // the buffers that an earlier exchange left are in held
 	held    int64 // bytes counted in Memory.Documents
+
+	heldTags string // the client's If-None-Match, as it came
 
 	enc       *compress.Encoder // nil: nothing is being compressed
 	footprint int64             // of enc

@@ -2,7 +2,7 @@
 //
 // [Rules.Suitable] decides whether a response may be compressed. If so, it needs [AppendVary] even when this client gets it
 // uncompressed. [Negotiate] picks the coding, and an [Encoder] applies it. The response then gets Content-Encoding and a weak ETag
-// ([AppendWeakTag]), and loses the [Dropped] fields.
+// from the caller, and loses the [Dropped] fields.
 //
 // # Cost
 //
@@ -25,11 +25,6 @@
 //
 // A compressed response that contains both a secret and request input leaks the secret through its length (breachattack.com, 2013).
 // Neither TLS nor another coding helps. Leave compression off for such routes, or mask the secret differently in each response.
-//
-// # Entity tags
-//
-// Compression changes the bytes, so strong tags become weak, as in nginx. If-None-Match still works, but If-Match and If-Range
-// fail. Clients that need them should ask for identity.
 //
 // # Libraries
 //

@@ -82,21 +82,6 @@ func TestEmptyBody(t *testing.T) {
 	}
 }
 
-func TestAppendWeakTag(t *testing.T) {
-	f := func(tag, want string, ok bool) {
-		t.Helper()
-		if got, good := AppendWeakTag([]byte("x"), tag); string(got) != "x"+want || good != ok {
-			t.Errorf("%s: %s, %v, want %s", tag, got, good, want)
-		}
-	}
-	f(`"a"`, `W/"a"`, true)
-	f(`""`, `W/""`, true)
-	f(`W/"a"`, `W/"a"`, true)
-	for _, s := range []string{``, `a`, `"`, `"a`, `a"`, `w/"a"`, `W/`, `W/W/"a"`, `"a"b"`, `"a" `} {
-		f(s, "", false)
-	}
-}
-
 func TestAppendVary(t *testing.T) {
 	f := func(vary, want string) {
 		t.Helper()

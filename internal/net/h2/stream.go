@@ -5,6 +5,7 @@ import (
 	"io"
 	"runtime"
 	"sync"
+	"time"
 	"sync/atomic"
 
 	"weir/internal/base/budget"
@@ -158,6 +159,35 @@ func (s *stream) Read(p []byte) (int, error) {
 		s.readable.Wait()
 		s.awaited = false
 	}
+}
+
+// AwaitData waits for at most d, and reports whether body bytes, the end or an error have arrived. Unlike CloseRead, giving up
+// leaves the stream intact. No Read may be running.
+func (s *Stream) AwaitData(d time.Duration) bool {
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hasArrived := func() bool { return s.in.size > 0 || s.remoteEnd || s.readErr != nil || s.err != nil }
+	if hasArrived() {
+		return true
+	}
+	isWaiting := true // guarded by c.mu, so that a late timer doesn't touch a reused stream
+	timer := time.AfterFunc(d, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if isWaiting {
+			isWaiting = false
+			s.readable.Signal()
+		}
+	})
+	defer timer.Stop()
+	s.awaited = true
+	for isWaiting && !hasArrived() {
+		s.readable.Wait()
+	}
+	s.awaited = false
+	isWaiting = false
+	return hasArrived()
 }
 
 // Drained reports whether Read has returned io.EOF. Only the reader may call it.

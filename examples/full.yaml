@@ -217,6 +217,7 @@ pools:                          # groups of endpoints that serve requests
   #    active:                  # active health checks; enabled by setting path or grpc
   #      path: /healthz         # path that probes request with GET
   #      port: 8081             # port for probes; default: the endpoint's own
+  #      scheme: auto           # auto uses the pool's protocol and TLS settings; http uses HTTP/1.1 without TLS
   #      host: ""               # Host header for probes; default: the endpoint's address
   #      headers:               # headers sent with each probe
   #        - name: x-probe
@@ -315,7 +316,7 @@ routes:                         # the first match wins; weir explain shows which
         - name: content-type
           value: text/plain; charset=utf-8
       body: "weir answers this by itself\n" # ${NAME} is expanded here too; use $${ for a literal ${
-      #file: ./about.html       # file containing the response body, read when the configuration loads; at most 1MiB
+      #file: ./about.html       # file containing the response body, reloaded when it changes; at most 1MiB
 
   - name: old
     match:

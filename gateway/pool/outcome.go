@@ -51,6 +51,7 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	if r.Fault == FaultReset && hasExpired {
 		r.Fault = FaultTimeout // A gRPC endpoint resets the stream at the deadline that it was given.
 	}
+	v.adviseProtocol(&r)
 	r.isFullBehind = r.Fault == NoFault && r.isRefusal() && saysPoolIsFull(response)
 	v.Result = r
 	v.response = response

@@ -7,6 +7,7 @@ package pool
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -53,6 +54,7 @@ type Pool struct {
 	tuning          *shaping.EstimatorConfig // as configured; nil: the number of seats is fixed
 	dial            *upstream.Dial
 	check           *probe.Check
+	log             *slog.Logger
 	watcher         *discovery.Watcher // nil: the endpoints are configured
 	names           []string           // configured endpoints that have a host name, as host:port
 
@@ -88,6 +90,8 @@ type state struct {
 	crowd       crowd
 	callees     callees
 	rejectedAt  atomic.Int64 // mono.Time at which an endpoint last rejected the client certificate
+
+	hasAdvisedProtocol atomic.Bool // whether the log has said that gRPC needs another protocol
 
 	pause          pause.State
 	pausedRequests atomic.Int64    // waiting for the pause to end

@@ -135,6 +135,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
+	p.log = log
 	p.behavior = resolved.PoolOf(conf, c)
 	p.readsLoad = conf.ReadsLoad(c)
 	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
@@ -172,7 +173,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	p.balance = balancer.Config{
 		Zone: conf.Node.Zone, SlowStart: c.SlowStart, Panic: float64(c.Health.Panic), MaxConnections: c.Connections.Max,
 		Active: balancer.ActiveConfig{Enabled: active.Path != "" || active.GRPC != nil, Interval: active.Interval, Timeout: active.Timeout,
-			Rise: active.Rise, Fall: active.Fall, Key: identity.Of(question, active.Port, active.Host, active.Headers)},
+			Rise: active.Rise, Fall: active.Fall, Key: identity.Of(question, active.Port, active.Scheme, active.Host, active.Headers)},
 		Passive: balancer.PassiveConfig{ConsecutiveFailures: passive.ConsecutiveFailures, ErrorRate: float64(passive.ErrorRate),
 			MinRequests: passive.MinRequests, Eject: passive.Eject, MaxEject: float64(passive.MaxEject)},
 		Breaker: balancer.BreakerConfig{FailureThreshold: breaker.FailureThreshold, RecoveryThreshold: breaker.RecoveryThreshold,

@@ -144,6 +144,8 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 		k.fault(path+".grpc", "a health check can use `path` or `grpc`, but not both: remove one")
 	case k.given(path + ".expect"):
 		k.fault(path+".expect", "does not apply to gRPC health checks, which always expect SERVING: remove it")
+	case a.Scheme == "http":
+		k.fault(path+".scheme", "a gRPC health check needs HTTP/2, but http means HTTP/1.1: remove this key, or use `path` instead of `grpc`")
 	case protocol != "h2" && protocol != "h2c":
 		k.fault(path+".grpc", "gRPC needs HTTP/2, but the pool's protocol is %s; set `protocol: h2c` for HTTP/2 in plaintext, or h2 with `tls: {enabled: true}`", protocol)
 	}

@@ -61,7 +61,8 @@ type ActiveHealth struct {
 	Expect   string        `yaml:"expect" default:"200-399" auto:"listed" doc:"status codes that count as healthy, such as 200, 200-399 or 200,204"`
 	Host     string        `yaml:"host" doc:"Host header for probes; default: the endpoint's address"`
 	Headers  []HeaderValue `yaml:"headers" doc:"headers sent with each probe"`
-	Port     int           `yaml:"port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"view" doc:"port for probes, such as a management port; 'auto' is the endpoint's own. Probes still use the pool's protocol and TLS settings"`
+	Port     int           `yaml:"port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"view" doc:"port for probes, such as a management port; 'auto' is the endpoint's own. See also 'scheme'"`
+	Scheme   string        `yaml:"scheme" default:"auto" enum:"auto,http" sparse:"view" doc:"how probes connect: auto uses the pool's protocol and TLS settings; http uses HTTP/1.1 without TLS, for a management port beside a gRPC or TLS service"`
 }
 
 // GRPCHealth configures gRPC health probes.
@@ -281,7 +282,7 @@ type HeaderChanges struct {
 type Respond struct {
 	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code"`
 	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to 'file'"`
-	File    string        `yaml:"file" doc:"file containing the response body, read when the configuration loads; at most 1MiB. Its extension determines the content type, unless a header sets one"`
+	File    string        `yaml:"file" doc:"file containing the response body, reloaded when it changes; at most 1MiB. Its extension determines the content type, unless a header sets one"`
 	Headers []HeaderValue `yaml:"headers" doc:"response headers"`
 
 	contentType string // of File

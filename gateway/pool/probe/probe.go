@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ type Check struct {
 	expect []config.StatusRange
 }
 
-// New compiles the health check of a pool. Probes connect by dial, as its requests do.
+// New compiles the health check of a pool. Probes connect by dial, as its requests do, unless they have their own scheme.
 func New(pool *config.Pool, dial *upstream.Dial) (*Check, error) {
 	expect, err := config.ParseStatuses(pool.Health.Active.Expect)
 	if err != nil {
@@ -46,6 +47,9 @@ func New(pool *config.Pool, dial *upstream.Dial) (*Check, error) {
 	if pool.Health.Active.GRPC != nil {
 		header.Set("Content-Type", "application/grpc")
 		header.Set("Te", "trailers")
+	}
+	if pool.Health.Active.Scheme == "http" {
+		dial = dial.Plain()
 	}
 	return &Check{pool, dial, header, expect}, nil
 }
@@ -64,6 +68,9 @@ func (c *Check) Run(ctx context.Context, name, address string) error {
 	}
 	req.Host, req.Header = cmp.Or(active.Host, req.Host), c.header.Clone()
 	resp, err := t.RoundTrip(req)
+	if err != nil && ctx.Err() == nil && c.mayNeedScheme(err) {
+		return fmt.Errorf("if port %d serves plain HTTP/1, set `scheme: http` in health.active: %w", active.Port, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -72,6 +79,19 @@ func (c *Check) Run(ctx context.Context, name, address string) error {
 		return balancer.RejectedProbe{Err: err}
 	}
 	return nil
+}
+
+// mayNeedScheme reports whether a probe's error suggests that its own port doesn't speak the pool's protocol.
+func (c *Check) mayNeedScheme(err error) bool {
+	active := &c.pool.Health.Active
+	if active.Port == 0 || active.GRPC != nil || active.Scheme == "http" {
+		return false
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return false
+	}
+	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
+	return isNotTLS || c.pool.Protocol == "h2c"
 }
 
 // withPort replaces the port of an address, unless port is 0.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -173,4 +174,23 @@ func TestHealthGRPC(t *testing.T) {
 	f("no such method", "the endpoint does not implement grpc.health.v1.Health: register that service, or use a path for the health check", alone("12"))
 	f("no such service", `the endpoint's health service does not recognize the service "shop.Cart"`, alone("5"))
 	f("no gRPC", "status 404: not a gRPC response", func(w http.ResponseWriter) { w.WriteHeader(404) })
+}
+
+func TestPlainProbeOnAnotherPort(t *testing.T) {
+	management := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer management.Close()
+	active := fmt.Sprintf("path: /up, port: %d", management.Listener.Addr().(*net.TCPAddr).Port)
+	const advice = "`scheme: http`"
+	for _, protocol := range []string{"h2c", "h2, tls: {enabled: true}", "http1, tls: {enabled: true}"} {
+		if err := run(t, protocol, "127.0.0.1:1", active+", scheme: http"); err != nil {
+			t.Errorf("%s with the scheme: %v", protocol, err)
+		}
+		if err := run(t, protocol, "127.0.0.1:1", active); !strings.Contains(fmt.Sprint(err), advice) {
+			t.Errorf("%s without the scheme: %v, want %s", protocol, err, advice)
+		}
+	}
+	management.Close()
+	if err := run(t, "h2c", "127.0.0.1:1", active); err == nil || strings.Contains(err.Error(), advice) {
+		t.Errorf("at a closed port: %v, want an error without advice", err)
+	}
 }

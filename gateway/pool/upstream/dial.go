@@ -170,6 +170,18 @@ func exchangePrefaces(nc net.Conn) error {
 	return nil
 }
 
+// MayUseHTTP2 reports whether the pool's endpoints can be reached over HTTP/2.
+func (d *Dial) MayUseHTTP2() bool { return d.http2 }
+
+// Plain returns a copy of d for HTTP/1.1 without TLS.
+func (d *Dial) Plain() *Dial {
+	plain := *d
+	plain.tls = nil
+	plain.protocol = "http1"
+	plain.http2 = false
+	return &plain
+}
+
 // Transport returns a transport for health probes, and the base URL of its requests. Each request gets a new connection.
 func (d *Dial) Transport(name, address string) (t *http.Transport, base string) {
 	name = socket.Authority(name)

@@ -18,4 +18,8 @@ pools:
   - name: unprobed
     endpoints: [{address: "127.0.0.1:9003"}]
     health: {active: {host: my_app}}
+  - name: plain
+    protocol: h2c
+    endpoints: [{address: "127.0.0.1:9004"}]
+    health: {active: {grpc: {}, scheme: http}}
 routes: [{name: all, pool: api}]

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 
 	"weir/internal/telemetry/finding"
 )
@@ -78,6 +79,9 @@ func (k *checker) checkAlerts() {
 
 // checkProgram checks the first item of a command.
 func (k *checker) checkProgram(path, program string) {
+	if strings.Contains(program, "/") {
+		k.c.source.noteNamed(program)
+	}
 	if _, err := exec.LookPath(program); err != nil && k.c.source.review == nil {
 		k.fault(path, "%s is not an executable file: list the program's path first, then each argument as a separate item", quote(program))
 	}

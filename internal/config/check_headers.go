@@ -167,6 +167,7 @@ const maxLogFields = 32
 
 // checkAccessLog checks the fields that the operator adds to the access log.
 func (k *checker) checkAccessLog(l *AccessLog) {
+	k.c.source.noteDirOf(l.Output)
 	if l.Fields == nil {
 		return
 	}

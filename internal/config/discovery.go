@@ -81,6 +81,9 @@ func (k *checker) checkAPIServer(d *KubernetesDiscovery, path string) {
 	case u.Scheme == "http" && hasCredentials:
 		k.fault(at, "`token_file`, `ca`, `cert` and `key` need TLS: use https://")
 	}
+	for _, file := range []string{d.CA, d.Cert, d.Key, d.TokenFile} {
+		k.c.source.noteNamed(file)
+	}
 	k.checkRoots(path+".ca", d.CA)
 	k.checkPair(path+".cert", d.Cert, path+".key", d.Key)
 	if d.TokenFile != "" && !k.c.source.renewal {

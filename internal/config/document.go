@@ -99,6 +99,10 @@ func (s *document) findFile(path string) (found, problem string) {
 	if found, known := s.found[path]; known {
 		return found, ""
 	}
+	s.noteNamed(path)
+	if path != "" && !filepath.IsAbs(path) {
+		s.noteNamed(s.dir + path)
+	}
 	found, problem = s.searchFile(path)
 	if problem == "" {
 		s.found[path] = found
@@ -133,6 +137,7 @@ func (s *document) responseBody(path string) (body, problem string) {
 	if body, known := s.bodies[path]; known {
 		return body, ""
 	}
+	s.note(s.inputs.bodies, path)
 	data, problem := readBounded(path, maxRespond)
 	if problem == "" {
 		s.bodies[path] = string(data)

@@ -14,7 +14,7 @@ import (
 // ErrorPage is the body that browsers get with the gateway's own errors.
 type ErrorPage struct {
 	Status []int  `yaml:"status" doc:"status codes from 400 to 599 that get this page; default: all of them"`
-	File   string `yaml:"file" required:"true" doc:"file containing the page, read when the configuration loads; at most 1MiB. Its extension determines the content type"`
+	File   string `yaml:"file" required:"true" doc:"file containing the page, reloaded when it changes; at most 1MiB. Its extension determines the content type"`
 
 	body, contentType string
 }

@@ -10,10 +10,11 @@ import (
 	"strings"
 
 	"weir/internal/config/fileglob"
+	"weir/internal/files/filewatch"
 )
 
-// Inputs records the included files and address lists that one load has read, or has failed to read. Positions and renewals
-// of secrets use the record instead of the disk. It does not change after the load.
+// Inputs records the files that one load has read, or has failed to read. Positions and renewals of secrets
+// use the record instead of the disk. It does not change after the load.
 type Inputs struct {
 	main     string                     // the path of the main file
 	mainText []byte                     // set by Source, for Config.HideVariables
@@ -21,6 +22,8 @@ type Inputs struct {
 	files    map[string]inputFile       // by path
 	lists    map[string]string          // where address lists were found, by their path as it is written
 	included map[string]includedFile    // content of the included files that have any, by path
+	bodies   map[string]filewatch.Stamp // files of fixed responses, by path
+	named    map[string]filewatch.Stamp // see NamedPaths
 
 	needsKept bool // whether the files on disk are invalid without the kept ones
 
@@ -50,6 +53,8 @@ func newInputs(main string) *Inputs {
 		files:    map[string]inputFile{},
 		lists:    map[string]string{},
 		included: map[string]includedFile{},
+		bodies:   map[string]filewatch.Stamp{},
+		named:    map[string]filewatch.Stamp{},
 	}
 }
 
@@ -59,6 +64,8 @@ func (in *Inputs) clone() *Inputs {
 	copied.files = maps.Clone(in.files)
 	copied.lists = maps.Clone(in.lists)
 	copied.included = maps.Clone(in.included)
+	copied.bodies = maps.Clone(in.bodies)
+	copied.named = maps.Clone(in.named)
 	return &copied
 }
 
@@ -76,7 +83,7 @@ func (c *Config) Inputs() *Inputs { return c.source.inputs }
 
 // Paths returns the sorted files and directories to watch. It includes files that have appeared since the load.
 func (in *Inputs) Paths() []string {
-	paths := slices.Collect(maps.Keys(in.files))
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(in.files)), maps.Keys(in.bodies))
 	for pattern := range in.searches {
 		found := in.searchDisk(pattern)
 		paths = slices.Concat(paths, found.Dirs, found.Files)
@@ -85,7 +92,7 @@ func (in *Inputs) Paths() []string {
 	return slices.Compact(paths)
 }
 
-// Changed reports whether a file has appeared, changed or gone since the load.
+// Changed reports whether an included file, address list or fixed response has appeared, changed or gone since the load.
 func (in *Inputs) Changed() bool {
 	for pattern, was := range in.searches {
 		if now := in.searchDisk(pattern); !slices.Equal(now.Files, was.Files) || (now.Err == nil) != (was.Err == nil) {
@@ -97,7 +104,7 @@ func (in *Inputs) Changed() bool {
 			return true
 		}
 	}
-	return false
+	return anyChanged(in.bodies)
 }
 
 // searchDisk returns what a pattern matches now, without the main file.

@@ -125,7 +125,7 @@ func (s Source) loadConsistently(load func() loaded) (*Config, *Inputs, error) {
 			return l.conf, l.inputs, l.err
 		}
 	}
-	return nil, l.inputs, Faults{{File: s.Name, Message: "the included files or address lists keep changing while they are read: try again"}}
+	return nil, l.inputs, Faults{{File: s.Name, Message: "the included files, address lists or response files keep changing while they are read: try again"}}
 }
 
 func (s Source) loadOnce() loaded {

@@ -93,32 +93,29 @@ func (r *Reloader) lockAndReload(w *api.Write, isRequested bool) (*api.Reloaded,
 	return r.reloadLocked(w, isRequested)
 }
 
-func (r *Reloader) loadLocked(isRequested bool) (*config.Config, error) {
+func (r *Reloader) loadLocked(isRequested bool) (*config.Config, *config.Inputs, error) {
 	if secret := r.options.Delivery; secret != nil {
 		file, inputs, err := secret.Load(r.options.Source)
-		r.files.follow(cmp.Or(inputs, r.files.inputs))
-		return file, err
+		return file, cmp.Or(inputs, r.files.inputs), err
 	}
 	r.files.noteMain()
 	if isRequested {
-		file, inputs, err := r.options.Source.LoadWithInputs()
-		r.files.follow(inputs)
-		return file, err
+		return r.options.Source.LoadWithInputs()
 	}
-	file, inputs, err := r.options.Source.LoadKeeping(r.Active().Base)
-	r.files.follow(inputs)
-	return file, err
+	return r.options.Source.LoadKeeping(r.Active().Base)
 }
 
 func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, error) {
 	previousFile := r.Active().Base
 	previousPolicies := r.options.Gateway.Snapshot().Policies
 	var deferred config.Faults
-	file, err := r.loadLocked(isRequested)
+	file, inputs, err := r.loadLocked(isRequested)
 	if err == nil {
 		deferred, err = r.applyLocked(file)
 	}
 	r.settleLocked(err)
+	r.files.hasFailed = err != nil
+	r.files.follow(inputs)
 	if err != nil {
 		r.reloadFailed(w, err)
 		return nil, err
@@ -158,12 +155,11 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 
 // reloadFailed records an error.
 func (r *Reloader) reloadFailed(w *api.Write, err error) {
-	if w.From == byDelivery {
-		if err.Error() == r.rejection { // A retry has failed in the same way.
-			return
-		}
-		r.rejection = err.Error()
+	isAutomatic := w.From == byDelivery || w.From == byWatcher
+	if isAutomatic && err.Error() == r.rejection { // A retry has failed in the same way.
+		return
 	}
+	r.rejection = err.Error()
 	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
 	firstLine, _, _ := strings.Cut(err.Error(), "\n")
 	forViewers := r.Active().Base.HideVariables(firstLine, r.files.inputs)

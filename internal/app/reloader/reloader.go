@@ -67,7 +67,7 @@ type Reloader struct {
 	files   *watched      // guarded by loading, like untold
 	untold  config.Faults // protections and counts that were lost in a reload that nobody waited for
 
-	rejection string // the last logged error of a bundle; guarded by loading
+	rejection string // the last logged error of a reload; guarded by loading
 
 	catchUps  catchUps
 	exposures recentExposures

@@ -18,14 +18,16 @@ import (
 // settleTime is how long all files must stay the same before an automatic reload, because a sync writes them one by one.
 const settleTime = 300 * time.Millisecond
 
-// watched tracks the main file, the included files and the address lists of the last load, even if that failed.
-// Reloader.loading guards it.
+// watched tracks the main file, the included files, the address lists and the fixed responses of the last load.
+// After a failure, it also tracks every other file that the configuration names. Reloader.loading guards it.
 type watched struct {
 	watcher *filewatch.Watcher
 	main    string // It is empty if the configuration was not read from a file.
 	mainSum [sha256.Size]byte
 	inputs  *config.Inputs
 	paths   []string // The watcher has these.
+
+	hasFailed bool // whether the last reload failed
 }
 
 // newWatched takes the main file's os.Stat from before it was loaded, which may be nil.
@@ -57,6 +59,9 @@ func (w *watched) follow(inputs *config.Inputs) (differ bool) {
 	before := w.paths
 	w.inputs = inputs
 	w.paths = inputs.Paths()
+	if w.hasFailed {
+		w.paths = append(w.paths, inputs.NamedPaths()...)
+	}
 	if w.main != "" {
 		w.paths = append(w.paths, w.main)
 	}
@@ -89,7 +94,11 @@ func (r *Reloader) fileChanged() {
 	if r.files.follow(r.files.inputs) {
 		return // The watcher calls again when the new files have settled too.
 	}
-	if r.files.changed() {
-		_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // It has logged any error.
+	isEdited := r.files.changed()
+	if isEdited {
+		r.rejection = ""
+	}
+	if isEdited || (r.files.hasFailed && r.files.inputs.NamedChanged()) {
+		_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // It has logged any new error.
 	}
 }

@@ -81,6 +81,23 @@ func versionOf(path string) version {
 	return version{info: info, readable: err == nil, sum: sum, err: err}
 }
 
+// Stamp identifies a file's content and permissions at one moment. Stamps of one process can be compared with ==.
+type Stamp struct {
+	mode     fs.FileMode // 0 unless it is a regular file
+	readable bool
+	sum      uint64
+}
+
+// StampOf returns the stamp of a file or directory, which need not exist.
+func StampOf(path string) Stamp {
+	v := versionOf(path)
+	s := Stamp{readable: v.readable, sum: v.sum}
+	if v.info != nil {
+		s.mode = v.info.Mode()
+	}
+	return s
+}
+
 var hashBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // hashFile reads a file in pieces, because large ones are polled too.
@@ -129,7 +146,7 @@ func sameVersion(a, b version) bool {
 	if a.info == nil || b.info == nil {
 		return a.info == nil && b.info == nil && sameContent(a, b)
 	}
-	return sameContent(a, b) && SameFile(a.info, b.info)
+	return sameContent(a, b) && SameFile(a.info, b.info) && a.info.Mode() == b.info.Mode()
 }
 
 // SameFile reports whether a and b describe one file with the same size and modification time. It is false for nil.

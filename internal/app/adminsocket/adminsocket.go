@@ -19,6 +19,7 @@ import (
 	"weir/internal/config/bundle"
 	"weir/internal/files/filewatch"
 	"weir/internal/files/pemfile"
+	"weir/internal/net/socket"
 )
 
 const (
@@ -63,7 +64,7 @@ func (s *Socket) SetRoutes(routes []api.Route) { s.server = server.New(routes, s
 func (s *Socket) SetReport(report func() bundle.Report) { s.server.SetReport(report) }
 
 // Address returns the address that the API is served at.
-func (s *Socket) Address() string { return s.current.Load().ln.Addr().String() }
+func (s *Socket) Address() string { return s.current.Load().bound.Addr().String() }
 
 // Prepare implements component.Component.
 func (s *Socket) Prepare(conf *config.Config) (component.Change, error) {
@@ -94,10 +95,11 @@ func (s *Socket) prepareAPI(conf *config.Config) (change component.Change, err e
 		}
 		return component.Change{Commit: reconfigure}, nil
 	}
-	ln, err := s.listen(conf.Admin.Address)
+	bound, err := s.bind(conf.Admin.Address, s.current.Load())
 	if err != nil {
 		return change, fmt.Errorf("%s: admin: %w", conf.Where("admin.address"), err)
 	}
+	ln := s.connections.watch(bound)
 	if cert != nil {
 		ln = tls.NewListener(ln, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.certificate})
 	}
@@ -105,7 +107,7 @@ func (s *Socket) prepareAPI(conf *config.Config) (change component.Change, err e
 	change.Commit = func() {
 		reconfigure()
 		s.address = conf.Admin.Address
-		s.retire(s.current.Swap(s.serve(ln, s.server.HTTPServer())))
+		s.retire(s.current.Swap(s.serve(bound, ln, s.server.HTTPServer())))
 	}
 	return change, nil
 }
@@ -115,19 +117,13 @@ func (s *Socket) retire(old *listener) {
 	s.process.Tasks.Go(func() { old.close(closeTimeout) })
 }
 
-func (s *Socket) listen(address string) (net.Listener, error) {
-	ln, err := s.bind(address)
-	if err != nil {
-		return nil, err
+// bind opens an address, which may overlap that of the listener it replaces. old may be nil.
+func (s *Socket) bind(address string, old *listener) (net.Listener, error) {
+	var replaced []net.Listener
+	if old != nil {
+		replaced = append(replaced, old.bound)
 	}
-	return s.connections.watch(ln), nil
-}
-
-func (s *Socket) bind(address string) (net.Listener, error) {
-	return s.process.Sockets.Listen(address, systemd.Opener{
-		Address: func(a string) (net.Listener, error) { return net.Listen("tcp", a) },
-		File:    net.FileListener,
-	})
+	return s.process.Sockets.Listen(address, systemd.Opener{Address: socket.ListenPlain, File: net.FileListener}, replaced...)
 }
 
 // certificate returns the admin address's certificate, which follows its files.
@@ -144,11 +140,11 @@ func (s *Socket) Start(ctx context.Context) error {
 	if s.localAddress == "" || ctx.Err() != nil {
 		return nil //nolint:nilerr // a gateway that is stopping opens nothing
 	}
-	ln, err := s.listen(s.localAddress)
+	ln, err := s.bind(s.localAddress, nil)
 	if err != nil {
 		return fmt.Errorf("--local-admin: %w", err)
 	}
-	s.local.Store(s.serve(ln, s.server.HTTPServer()))
+	s.local.Store(s.serve(ln, s.connections.watch(ln), s.server.HTTPServer()))
 	return nil
 }
 
@@ -168,13 +164,14 @@ func (s *Socket) Shutdown() []component.Step {
 
 // listener is the admin API at one address.
 type listener struct {
-	ln     net.Listener
+	bound  net.Listener // as bind has returned it
 	server *http.Server
 	done   chan struct{}
 }
 
-func (s *Socket) serve(ln net.Listener, server *http.Server) *listener {
-	l := &listener{ln: ln, server: server, done: make(chan struct{})}
+// serve accepts from ln, which wraps bound.
+func (s *Socket) serve(bound, ln net.Listener, server *http.Server) *listener {
+	l := &listener{bound: bound, server: server, done: make(chan struct{})}
 	admit(l.server, s.calls)
 	go func() {
 		defer close(l.done)

@@ -23,13 +23,13 @@ func (s *Socket) prepareProbes(conf *config.Config) (change component.Change, er
 		change.Commit = func() { use(nil) }
 		return change, nil
 	}
-	ln, err := s.bind(address)
+	bound, err := s.bind(address, s.probes.Load())
 	if err != nil {
 		return change, fmt.Errorf("%s: admin: %w", conf.Where("admin.probe_address"), err)
 	}
-	ln = s.connections.watch(proxiedListener{ln})
+	ln := s.connections.watch(proxiedListener{bound})
 	change.Undo = func() { _ = ln.Close() }
-	change.Commit = func() { use(s.serve(ln, s.probeServer())) }
+	change.Commit = func() { use(s.serve(bound, ln, s.probeServer())) }
 	return change, nil
 }
 

@@ -95,6 +95,9 @@ func (c *Certificates) Prepare(conf *config.Config) (change component.Change, er
 		return change, nil
 	}
 	o := tlsOptions(conf, c.process.Log)
+	if was := c.conf.Load(); was != nil {
+		keepFormerAddresses(o.Listeners, was, conf)
+	}
 	keys := seal.New(slices.Concat(conf.Control.Keys(), conf.Cluster.ClusterKeys())...)
 	if o.ACME.Enabled && keys != nil && conf.Control.Backend() != "file" {
 		o.ACME.Shared = c.shared
@@ -113,6 +116,17 @@ func (c *Certificates) Prepare(conf *config.Config) (change component.Change, er
 		c.shared.Reseal()
 	}
 	return change, nil
+}
+
+// keepFormerAddresses gives the former address of each moved listener the settings of its new one. That socket accepts
+// connections until the commit, and their handshakes would otherwise fail.
+func keepFormerAddresses(byAddress map[string]tls.ListenerOptions, was, now *config.Config) {
+	for _, old := range was.Listeners {
+		i := slices.IndexFunc(now.Listeners, func(l config.Listener) bool { return l.Name == old.Name && l.TLS })
+		if i >= 0 && !hasAddress(now, old.Address) {
+			byAddress[old.Address] = byAddress[now.Listeners[i].Address]
+		}
+	}
 }
 
 // acmeSecrets are the ACME settings that can change without a reload, because they follow their files.

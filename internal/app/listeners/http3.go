@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"syscall"
 
 	"weir/internal/config"
 	"weir/internal/net/h3"
@@ -28,11 +29,17 @@ type udpSocket struct {
 func (u *udpSockets) bind(conf *config.Config, tcp sockets) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	var leaving []syscall.Conn
+	for address, s := range u.all {
+		if !hasAddress(conf, address) {
+			leaving = append(leaving, s.Listener)
+		}
+	}
 	for i, l := range conf.Listeners {
 		if s := u.all[l.Address]; !l.HTTP3 || s != nil && s.Resume() {
 			continue
 		}
-		ln, err := h3.Listen(tcp[l.Address].ln.Addr().String())
+		ln, err := h3.Listen(tcp[l.Address].ln.Addr().String(), leaving...)
 		if err != nil {
 			return fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].http3", i)), l.Name, err)
 		}

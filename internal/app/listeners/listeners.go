@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,20 @@ func (all sockets) close() {
 		closing.Go(func() { _ = s.mux.Close() }) // it is going away
 	}
 	closing.Wait()
+}
+
+// leaving returns the listening sockets whose addresses conf lacks.
+func (all sockets) leaving(conf *config.Config) (gone []net.Listener) {
+	for address, s := range all {
+		if !hasAddress(conf, address) {
+			gone = append(gone, s.ln)
+		}
+	}
+	return gone
+}
+
+func hasAddress(conf *config.Config, address string) bool {
+	return slices.ContainsFunc(conf.Listeners, func(l config.Listener) bool { return l.Address == address })
 }
 
 // Listeners is the component that holds the sockets.
@@ -95,15 +110,16 @@ func (ls *Listeners) Prepare(conf *config.Config) (component.Change, error) {
 	return component.Change{Commit: func() { ls.use(conf, added) }, Undo: undo}, nil
 }
 
-// bind opens the addresses of conf that are not open yet, all or none.
+// bind opens the addresses of conf that are not open yet, all or none. They may overlap those that conf drops.
 func (ls *Listeners) bind(conf *config.Config) (sockets, error) {
 	open := *ls.open.Load()
+	leaving := open.leaving(conf)
 	added := sockets{}
 	for i, l := range conf.Listeners {
 		if open[l.Address] != nil {
 			continue
 		}
-		ln, err := ls.process.Sockets.Listen(l.Address, systemd.Opener{Address: ossocket.Listen, File: ossocket.ListenOn})
+		ln, err := ls.process.Sockets.Listen(l.Address, systemd.Opener{Address: ossocket.Listen, File: ossocket.ListenOn}, leaving...)
 		if err != nil {
 			added.close()
 			return nil, fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].address", i)), l.Name, err)

@@ -3,6 +3,7 @@ package systemd
 import (
 	"errors"
 	"net"
+	"os"
 	"sync"
 )
 
@@ -14,6 +15,7 @@ type Listener struct {
 	address net.Addr
 	open    func() (net.Listener, error) // returns a listener on a copy of the socket
 	release func()
+	stored  *os.File // the socket, unless a socket unit owns it
 
 	mu      sync.Mutex
 	changed *sync.Cond   // signals the end of a pause

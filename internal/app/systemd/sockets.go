@@ -1,15 +1,17 @@
 package systemd
 
 import (
-	"context"
 	"errors"
 	"net"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/coreos/go-systemd/v22/activation"
+
+	ossocket "weir/internal/net/socket"
 )
 
 // Sockets are the TCP sockets that systemd holds for this process. They stay open while the process restarts, so clients
@@ -70,18 +72,20 @@ func socketsOf(files []*os.File, capacity int) *Sockets {
 
 // Opener says how to listen.
 type Opener struct {
-	Address func(address string) (net.Listener, error) // for an address that systemd won't hold
-	File    func(*os.File) (net.Listener, error)       // for a stored socket; closing the listener must leave the file open
+	Address func(address string, replaced ...syscall.Conn) (net.Listener, error) // for an address that systemd won't hold
+	File    func(*os.File) (net.Listener, error)                                 // for a stored socket; closing the listener must leave the file open
 }
 
 // Listen listens on a host:port. The result is a [*Listener] if systemd holds the socket. A nil Sockets holds none.
-func (s *Sockets) Listen(address string, opener Opener) (net.Listener, error) {
-	held, err := s.acquire(address)
+// The address may overlap those of the replaced listeners, which Listen has returned and the caller is about to close.
+func (s *Sockets) Listen(address string, opener Opener, replaced ...net.Listener) (net.Listener, error) {
+	old := rawSockets(replaced)
+	held, err := s.acquire(address, old)
 	if err != nil {
 		return nil, err
 	}
 	if held == nil {
-		return opener.Address(address)
+		return opener.Address(address, old...)
 	}
 	open := net.FileListener // It configures each connection, including those that a socket unit has queued already.
 	if held.stored {
@@ -93,11 +97,29 @@ func (s *Sockets) Listen(address string, opener Opener) (net.Listener, error) {
 		return nil, err
 	}
 	ln.Inherited = held.inherited
+	if held.stored {
+		ln.stored = held.file
+	}
 	return ln, nil
 }
 
+// rawSockets returns the sockets of listeners. It skips those of a socket unit, which would stay open and keep their clients.
+func rawSockets(listeners []net.Listener) (all []syscall.Conn) {
+	for _, ln := range listeners {
+		switch ln := ln.(type) {
+		case *Listener:
+			if ln.stored != nil {
+				all = append(all, ln.stored)
+			}
+		case syscall.Conn:
+			all = append(all, ln)
+		}
+	}
+	return all
+}
+
 // acquire returns the socket that systemd holds for an address, and stores a new one if there is room. Otherwise it returns nil.
-func (s *Sockets) acquire(address string) (*socket, error) {
+func (s *Sockets) acquire(address string, replaced []syscall.Conn) (*socket, error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -119,7 +141,7 @@ func (s *Sockets) acquire(address string) (*socket, error) {
 	if len(s.all) >= s.capacity {
 		return nil, nil
 	}
-	held, err := openStored(address)
+	held, err := openStored(address, replaced)
 	if held != nil {
 		held.open++
 		s.all = append(s.all, held)
@@ -128,14 +150,14 @@ func (s *Sockets) acquire(address string) (*socket, error) {
 }
 
 // openStored opens an address and gives systemd a copy. It returns nil, and leaves the address free, if systemd is unreachable.
-func openStored(address string) (*socket, error) {
+func openStored(address string, replaced []syscall.Conn) (*socket, error) {
 	var config net.ListenConfig
 	config.SetMultipathTCP(false) // Older kernels refuse the settings of internal/net/socket for it.
-	ln, err := config.Listen(context.Background(), "tcp", address)
+	ln, err := ossocket.ListenTCP(config, address, replaced...)
 	if err != nil {
 		return nil, err
 	}
-	file, err := ln.(*net.TCPListener).File()
+	file, err := ln.File()
 	if err = errors.Join(err, ln.Close()); err != nil {
 		return nil, err
 	}

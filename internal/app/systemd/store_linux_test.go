@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	ossocket "weir/internal/net/socket"
 )
 
 func must(t *testing.T, err error) {
@@ -19,7 +21,7 @@ func must(t *testing.T, err error) {
 }
 
 var plainOpener = Opener{
-	Address: func(address string) (net.Listener, error) { return net.Listen("tcp", address) },
+	Address: ossocket.ListenPlain,
 	File:    net.FileListener,
 }
 
@@ -120,12 +122,32 @@ func TestUnusedStoredSocketIsClosed(t *testing.T) {
 	}
 }
 
+func TestOnlyAStoredSocketCanBeReplaced(t *testing.T) {
+	m := newManager(t)
+	for _, isStored := range []bool{true, false} {
+		old, files := m.leaveSocket()
+		s := socketsOf(files, 1)
+		s.all[0].stored = isStored
+		ln, err := s.Listen(old.Addr().String(), plainOpener)
+		must(t, err)
+		next, err := openStored(old.Addr().String(), rawSockets([]net.Listener{ln}))
+		if (err == nil) != isStored {
+			t.Errorf("opening the address of a socket with stored = %t: %v", isStored, err)
+		}
+		if err == nil {
+			m.expect("FDSTORE", ln)
+			next.file.Close()
+		}
+		ln.Close()
+	}
+}
+
 func TestStoredSocketMakesWayForAWildcard(t *testing.T) {
 	m := newManager(t)
 	old, files := m.leaveSocket()
 	s := socketsOf(files, 1)
 	s.capacity = 0 // The opener then gets the wildcard address, and opens only loopback.
-	opener := Opener{Address: func(string) (net.Listener, error) { return net.Listen("tcp", old.Addr().String()) }}
+	opener := Opener{Address: func(string, ...syscall.Conn) (net.Listener, error) { return net.Listen("tcp", old.Addr().String()) }}
 	ln, err := s.Listen(":"+strconv.Itoa(old.Addr().(*net.TCPAddr).Port), opener)
 	must(t, err)
 	ln.Close()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -26,7 +27,7 @@ func TestSocketsAreFoundByAddress(t *testing.T) {
 	s := socketsOf([]*os.File{file, os.Stdin}, 0)
 
 	errOpened := errors.New("opened")
-	open := Opener{Address: func(string) (net.Listener, error) { return nil, errOpened }}
+	open := Opener{Address: func(string, ...syscall.Conn) (net.Listener, error) { return nil, errOpened }}
 	everywhere := fmt.Sprintf(":%d", original.Addr().(*net.TCPAddr).Port)
 	for _, other := range []string{everywhere, "127.0.0.1:1"} {
 		if _, err := s.Listen(other, open); !errors.Is(err, errOpened) {

@@ -9,9 +9,12 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	ossocket "weir/internal/net/socket"
 )
 
 // initialPacketSize fits a path of 1,280 bytes, with the headers of IPv6 and UDP. Path MTU discovery raises the size after
@@ -57,7 +60,7 @@ const (
 
 // Listener is a UDP socket that serves HTTP/3. Its methods are safe for concurrent use.
 type Listener struct {
-	socket   net.PacketConn
+	socket   *net.UDPConn
 	opts     atomic.Pointer[Options]
 	requests atomic.Uint64
 	retries  atomic.Uint64
@@ -73,9 +76,9 @@ type Listener struct {
 	stoppedAt  time.Time // zero while new connections are accepted
 }
 
-// Listen opens a UDP address. Nothing is read before Serve.
-func Listen(address string) (*Listener, error) {
-	socket, err := net.ListenPacket("udp", address)
+// Listen opens a UDP address. Nothing is read before Serve. The address may overlap those of the replaced listeners.
+func Listen(address string, replaced ...syscall.Conn) (*Listener, error) {
+	socket, err := ossocket.ListenUDP(address, replaced...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +89,9 @@ func Listen(address string) (*Listener, error) {
 
 // Addr returns the socket's address.
 func (l *Listener) Addr() net.Addr { return l.socket.LocalAddr() }
+
+// SyscallConn implements syscall.Conn.
+func (l *Listener) SyscallConn() (syscall.RawConn, error) { return l.socket.SyscallConn() }
 
 // Configure applies o to new connections. Call it before Serve.
 func (l *Listener) Configure(o Options) { l.opts.Store(&o) }

@@ -53,6 +53,8 @@ func takeOver(ln *net.TCPListener) (*listener, error) {
 
 func (l *listener) Addr() net.Addr { return l.address }
 
+func (l *listener) SyscallConn() (syscall.RawConn, error) { return l.raw, nil }
+
 // deferredFor is how long the kernel may keep a deferred connection, with some slack.
 const deferredFor = 1500 * time.Millisecond
 

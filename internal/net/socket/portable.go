@@ -34,8 +34,10 @@ func Disconnect(uintptr, bool) { panic(notDirect) }
 // FindEmpty returns 0: here each socket needs a Peek of its own.
 func FindEmpty([]uintptr) (empty uint) { return 0 }
 
-// Listen listens for TCP connections.
-func Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+// Listen listens for TCP connections. See [ListenTCP] for replaced.
+func Listen(address string, replaced ...syscall.Conn) (net.Listener, error) {
+	return ListenPlain(address, replaced...)
+}
 
 // ListenOn is Listen for a listening TCP socket that outlives the listener. Close leaves file open.
 func ListenOn(file *os.File) (net.Listener, error) { return net.FileListener(file) }

@@ -3,7 +3,6 @@
 package socket
 
 import (
-	"context"
 	"errors"
 	"net"
 	"os"
@@ -19,15 +18,15 @@ const (
 )
 
 // Listen listens for TCP connections. They inherit the listener's settings, which saves five system calls for each.
-// They implement [TCP], but are not of package net.
-func Listen(address string) (net.Listener, error) {
+// They implement [TCP], but are not of package net. See [ListenTCP] for replaced.
+func Listen(address string, replaced ...syscall.Conn) (net.Listener, error) {
 	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error { return configure(raw) }}
 	config.SetMultipathTCP(false) // older kernels refuse these settings for it
-	ln, err := config.Listen(context.Background(), "tcp", address)
+	ln, err := ListenTCP(config, address, replaced...)
 	if err != nil {
 		return nil, err
 	}
-	l, err := takeOver(ln.(*net.TCPListener))
+	l, err := takeOver(ln)
 	if err != nil {
 		return nil, err
 	}

@@ -33,3 +33,25 @@ func TestUnreadableErrorKeepsItsStatus(t *testing.T) {
 		}
 	}
 }
+
+// A stored error is changed anew for each client, and may grow too long for one of them.
+func TestUnchangeableStoredErrorKeepsItsStatus(t *testing.T) {
+	up := rawUpstream(t, "HTTP/1.1 404 Not Found\r\nCache-Control: max-age=60\r\nContent-Type: application/json\r\n\r\n{\"secret\":1}")
+	g := newGateway(t, poolYAML("", up)+`dimensions: [{name: who, from: "header:x-who"}]
+routes:
+  - name: all
+    pool: api
+    cache: {enabled: true}
+    response: {json: {max: 2KiB, remove: [secret], set: [{path: a, value: "${who}${who}${who}"}]}}
+`)
+	f := func(who, cacheStatus, want string) {
+		t.Helper()
+		resp, body := get(t, g, "/", "X-Who: "+who)
+		if resp.StatusCode != 404 || body != want || !strings.Contains(resp.Header.Get("Cache-Status"), cacheStatus) {
+			t.Errorf("got %d, %v, %.40q, want 404, %s, %q", resp.StatusCode, resp.Header, body, cacheStatus, want)
+		}
+	}
+	f("x", "miss", `{"a":"xxx"}`)
+	f(strings.Repeat("x", 1000), "hit", "")
+	nothingHeld(t, g)
+}

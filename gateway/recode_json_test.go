@@ -201,7 +201,7 @@ func TestAnswerJSON(t *testing.T) {
 		}
 	}
 	eachPair(t, "", answerYAML, h, func(t *testing.T, p pair) {
-		f := func(method, path string, status int, body, length, tag string) *http.Response {
+		f := func(method, path string, status int, body, length, tag string) (trailer http.Header) {
 			t.Helper()
 			resp, got := p.ask(t, sent{method: method, path: path, fields: []string{"Range: bytes=0-1", "If-Range: x", "Accept-Encoding: gzip"}})
 			h := resp.Header
@@ -211,7 +211,7 @@ func TestAnswerJSON(t *testing.T) {
 			if old := h.Get("Content-Digest") + h.Get("Accept-Ranges"); (old != "") != (tag == `"1"`) {
 				t.Errorf("%s %s: still says %s", method, path, old)
 			}
-			return resp
+			return resp.Trailer
 		}
 		want := func(path string) string { return `{"a":[1, 2],"for":"` + path + `"}` }
 		f("GET", "/", 200, want("/"), "22", `W/"1~weir"`)
@@ -222,9 +222,9 @@ func TestAnswerJSON(t *testing.T) {
 		f("GET", "/204", 204, "", "", `"1"`)
 		f("GET", "/empty", 200, "", "0", `"1"`)
 		f("GET", "/text", 200, `{"secret":1,"a":[1, 2]}`, "23", `"1"`)
-		resp := f("GET", "/trailers", 200, want("/trailers"), "any", `W/"1~weir"`)
-		if resp.Trailer.Get("X-End") != "yes" || resp.Trailer.Get("Content-Digest") != "" {
-			t.Errorf("trailers %v", resp.Trailer)
+		trailer := f("GET", "/trailers", 200, want("/trailers"), "any", `W/"1~weir"`)
+		if trailer.Get("X-End") != "yes" || trailer.Get("Content-Digest") != "" {
+			t.Errorf("trailers %v", trailer)
 		}
 	})
 }

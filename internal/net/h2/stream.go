@@ -5,8 +5,8 @@ import (
 	"io"
 	"runtime"
 	"sync"
-	"time"
 	"sync/atomic"
+	"time"
 
 	"weir/internal/base/budget"
 	"weir/internal/net/http1"

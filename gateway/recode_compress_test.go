@@ -356,3 +356,20 @@ func TestMessagesOfChangedAnswers(t *testing.T) {
 		}
 	}
 }
+
+// Some servers describe a 304's own empty body. It must still repeat the tag of the compressed response that the client holds.
+func TestNotModifiedRepeatsTheHeldTag(t *testing.T) {
+	f := func(fields, held string) {
+		t.Helper()
+		up := rawUpstream(t, "HTTP/1.1 304 Not Modified\r\nConnection: close\r\nETag: \"7\"\r\n"+fields+"\r\n")
+		g := newGateway(t, poolYAML("", up)+"routes: [{name: all, pool: api, compress: {enabled: true}}]\n")
+		resp, _ := get(t, g, "/", "Accept-Encoding: gzip", "If-None-Match: "+held)
+		if got := resp.Header.Get("ETag"); resp.StatusCode != 304 || got != held {
+			t.Errorf("%q: got %d with the tag %s, want 304 with %s", fields, resp.StatusCode, got, held)
+		}
+	}
+	for _, held := range []string{`W/"7~weir"`, `"7"`} {
+		f("Content-Type: application/json\r\nContent-Length: 0\r\n", held)
+		f("Content-Type: application/octet-stream\r\n", held)
+	}
+}

@@ -29,6 +29,9 @@ func (c *Coder) Prepare(h, source *http1.Head, body []byte, held, final bool, re
 	bodiless, typ := req.Method() == "HEAD" || status == 304, joined(source, "content-type")
 	untyped := status == 304 && typ == ""
 	changed := c.changed || r.Response != nil && bodiless && (untyped || isJSON(typ))
+	if status == 304 && c.clientHoldsChanged() { // Its type and length may be those of its own empty body.
+		changed = true
+	}
 	whole := compress.Response{Status: status, Type: typ, Encoding: joined(source, "content-encoding"), CacheControl: joined(source, "cache-control"), Length: length}
 	if status == 206 || status == 304 {
 		whole.Status = 200

@@ -50,3 +50,6 @@ func RestoreTags(h *http1.Head) {
 
 // NoteHeldTags remembers which entity tags the client holds. Call it before RestoreTags.
 func (c *Coder) NoteHeldTags(h *http1.Head) { c.heldTags = joined(h, "if-none-match") }
+
+// clientHoldsChanged reports whether the client revalidates a body that was changed.
+func (c *Coder) clientHoldsChanged() bool { return strings.Contains(c.heldTags, tagMark) }

@@ -11,6 +11,7 @@ import (
 
 // bindBeside calls bind, and calls it again if one of the replaced sockets may be in the way. Linux lets addresses overlap if both
 // sockets have SO_REUSEPORT. They have it only during that call, so that a second gateway can't take the same port.
+// But the kernel remembers the flag while the port is in use: a process of the same user that sets it too can still bind there.
 func bindBeside[S syscall.Conn](
 	replaced []syscall.Conn, config net.ListenConfig, address string, bind func(net.ListenConfig) (S, error),
 ) (S, error) {

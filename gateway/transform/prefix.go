@@ -109,14 +109,14 @@ func (m mount) fix(response *http1.Head) {
 }
 
 // publicCookie maps the Path of a Set-Cookie value. A cookie for the whole site stays, as other applications may share it, and a
-// __Host- cookie needs Path=/. So does one for the whole prefix, which covers the application already.
+// __Host- cookie needs Path=/.
 func (m mount) publicCookie(cookie string) string {
 	parts := strings.Split(cookie, ";")
 	for i := 1; i < len(parts); i++ { // The first part is the cookie itself, whose name may be path.
 		name, path, _ := strings.Cut(parts[i], "=")
 		path = strings.Trim(path, " \t")
 		isPath := strings.EqualFold(strings.Trim(name, " \t"), "path") && strings.HasPrefix(path, "/")
-		if !isPath || path == "/" || strings.TrimSuffix(path, "/") == m.stripped {
+		if !isPath || path == "/" || m.isPublicCookiePath(path) {
 			continue
 		}
 		if public, ok := m.publicPath(path); ok {
@@ -124,6 +124,12 @@ func (m mount) publicCookie(cookie string) string {
 		}
 	}
 	return strings.Join(parts, ";")
+}
+
+// isPublicCookiePath reports whether a cookie's path has the route's prefix already. Applications are often configured with it.
+func (m mount) isPublicCookiePath(path string) bool {
+	isEndpoints := len(m.added) > len(m.stripped) && isBelow(path, m.added)
+	return m.stripped != "" && isBelow(path, m.stripped) && !isEndpoints
 }
 
 // publicLocation returns a URL of the endpoint as the client must ask for it. Relative paths and other sites' URLs stay.

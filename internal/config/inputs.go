@@ -104,7 +104,13 @@ func (in *Inputs) Changed() bool {
 			return true
 		}
 	}
-	return anyChanged(in.bodies)
+	for path, was := range in.bodies {
+		// A program that writes to the file has emptied it, but may need a while for the new content.
+		if now := filewatch.StampOf(path); now != was && !now.IsEmpty() {
+			return true
+		}
+	}
+	return false
 }
 
 // searchDisk returns what a pattern matches now, without the main file.

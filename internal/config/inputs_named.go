@@ -16,10 +16,8 @@ import (
 func (in *Inputs) NamedPaths() []string { return slices.Sorted(maps.Keys(in.named)) }
 
 // NamedChanged reports whether one of [Inputs.NamedPaths] has appeared, changed or gone since the load.
-func (in *Inputs) NamedChanged() bool { return anyChanged(in.named) }
-
-func anyChanged(files map[string]filewatch.Stamp) bool {
-	for path, was := range files {
+func (in *Inputs) NamedChanged() bool {
+	for path, was := range in.named {
 		if filewatch.StampOf(path) != was {
 			return true
 		}

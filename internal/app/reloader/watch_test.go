@@ -47,6 +47,11 @@ func TestEditedResponseFileIsReloaded(t *testing.T) {
 	f := newFixture(t)
 	f.write("page.txt", "one")
 	must(t, f.reload("routes: [{name: a, respond: {file: page.txt}}]"))
+	f.write("page.txt", "")
+	f.fileChanged()
+	if got := f.Conf().Routes[0].Respond.Body; got != "one" {
+		t.Errorf("the body is %q while its file is being rewritten, want one", got)
+	}
 	for range 2 { // The second write changes nothing.
 		f.write("page.txt", "two")
 		f.fileChanged()

@@ -85,8 +85,12 @@ func versionOf(path string) version {
 type Stamp struct {
 	mode     fs.FileMode // 0 unless it is a regular file
 	readable bool
+	isEmpty  bool
 	sum      uint64
 }
+
+// IsEmpty reports whether it is a file without content.
+func (s Stamp) IsEmpty() bool { return s.isEmpty }
 
 // StampOf returns the stamp of a file or directory, which need not exist.
 func StampOf(path string) Stamp {
@@ -94,6 +98,7 @@ func StampOf(path string) Stamp {
 	s := Stamp{readable: v.readable, sum: v.sum}
 	if v.info != nil {
 		s.mode = v.info.Mode()
+		s.isEmpty = v.info.Size() == 0
 	}
 	return s
 }

@@ -23,6 +23,7 @@ var foreignKeys = []foreignKey{
 		"policies", "[{name: per-client, dimensions: [ip], limit: 100, window: 1m}]",
 	},
 	{"top listeners", "set_real_ip_from trusted_ips", "trusted_proxies", "[10.0.0.0/8]"},
+	{"top", "consumers", "customers", "[{name: acme}]"},
 	{"top", "access_log", "telemetry.access_log.output", "access.log"},
 
 	{"listeners", "listen port bind host", "listeners.address", `":8000"`},
@@ -40,13 +41,15 @@ var foreignKeys = []foreignKey{
 	{"routes", "upstream cluster service backend proxy_pass", "routes.pool", "api"},
 	{"routes", "pool pools weighted weighted_clusters backends", "routes.split", "[{pool: v1, weight: 9}, {pool: v2, weight: 1}]"},
 	{"routes routes.rewrite", "strip_prefix strip_path", "routes.rewrite.strip_prefix", "/api"},
-	{"routes routes.rewrite", "prefix_rewrite add_prefix", "routes.rewrite.prefix", "/v2"},
-	{"routes routes.rewrite", "host_rewrite host_rewrite_literal", "routes.rewrite.host", "api.internal"},
+	{"routes routes.rewrite", "add_prefix", "routes.rewrite.prefix", "/v2"},
+	{"routes routes.rewrite", "prefix_rewrite", "routes.rewrite", "{strip_prefix: /api, prefix: /v2}"},
+	{"routes routes.rewrite", "host_rewrite host_rewrite_literal preserve_host", "routes.rewrite.host", "api.internal"},
 	{"routes routes.rewrite", "proxy_redirect", "routes.rewrite.fix_location", "true"},
 	{"routes", "proxy_set_header request_headers request_headers_to_add", "routes.request.set", "[{name: X-Env, value: prod}]"},
 	{"routes", "add_header response_headers response_headers_to_add", "routes.response.add", "[{name: X-Env, value: prod}]"},
 	{"routes", "return direct_response", "routes.respond", "{status: 200, body: ok}"},
-	{"routes", "read_timeout proxy_read_timeout", "routes.timeout", "60s"},
+	{"routes", "policy policies", "policies.routes", "[api]"},
+	{"routes pools", "read_timeout proxy_read_timeout", "routes.timeout", "60s"},
 	{"routes routes.retry", "retries num_retries max_retries retry_policy", "routes.retry.attempts", "3"},
 	{"routes", "client_max_body_size max_body_size", "routes.body", "50MiB"},
 	{"routes", "gzip compression", "routes.compress.enabled", "true"},
@@ -55,21 +58,33 @@ var foreignKeys = []foreignKey{
 	{"pools.endpoints", "url host port target server", "pools.endpoints.address", `"10.0.0.9:3000"`},
 	{"pools", "lb_policy algorithm strategy load_balancer load_balancing", "pools.balance", "round_robin"},
 	{"pools routes pools.health", "health_check health_checks path", "pools.health.active.path", "/healthz"},
-	{"pools pools.health", "outlier_detection max_fails", "pools.health.passive.consecutive_failures", "5"},
-	{"top pools routes", "circuit_breaker", "pools.breaker.failure_threshold", "0.5"},
+	{"pools.health.active", "unhealthy_threshold", "pools.health.active.fall", "3"},
+	{"pools.health.active", "healthy_threshold", "pools.health.active.rise", "2"},
+	{"pools pools.health pools.endpoints", "outlier_detection max_fails", "pools.health.passive.consecutive_failures", "5"},
+	{"top pools routes", "circuit_breaker", "pools.breaker.failure_threshold", "5"},
 	{
 		"pools routes pools.endpoints pools.connections", "max_concurrency max_conns max_connections max_requests circuit_breakers",
 		"pools.connections.max", "32",
 	},
 	{"pools pools.retry", "retries num_retries max_retries retry_policy", "pools.retry.attempts", "3"},
 	{"pools pools.timeout", "connect_timeout proxy_connect_timeout connect", "pools.connections.dial_timeout", "1s"},
+	{"pools.retry", "retry_on", "pools.retry.on", "[connect, reset]"},
+	{"pools", "keepalive", "pools.connections.idle", "32"},
 	{"pools", "sticky", "pools.affinity_cookie", "{}"},
 	{"pools", "http2 http2_protocol_options", "pools.protocol", "h2c"},
 
 	{"policies", "dry_run limit_req_dry_run shadow shadow_mode", "policies.mode", "shadow"},
 	{"policies", "rate average requests requests_per_unit", "policies.limit", "100"},
-	{"policies", "period unit interval", "policies.window", "1m"},
+	{"policies", "period unit interval second minute hour", "policies.window", "1m"},
+	{"policies", "max_concurrency limit_conn in_flight_req", "policies.algorithm", "concurrency"},
 	{"policies", "key by limit_by source_criterion", "policies.dimensions", "[ip]"},
+}
+
+// remarks end the advice for keys that their example doesn't explain.
+var remarks = map[string]string{
+	"tls.certificates": ", and `tls: true` in the listener",
+	"retry.attempts":   ", which includes the first attempt",
+	"rewrite.host":     "; by default, the client's Host is kept",
 }
 
 // entryKinds names the entries of the lists in which a foreignKey's key can be.
@@ -115,11 +130,7 @@ func (k *foreignKey) example() string {
 // advice says what to write.
 func (k *foreignKey) advice() string {
 	_, where, path := k.place()
-	advice := fmt.Sprintf("use %s %s, as in `%s`", path, where, k.example())
-	if k.key == "tls.certificates" {
-		advice += ", and `tls: true` in the listener"
-	}
-	return advice
+	return fmt.Sprintf("use %s %s, as in `%s`%s", path, where, k.example(), remarks[path])
 }
 
 // keyIn returns the key of a section that leads to weir's key, or "" if that is elsewhere.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v4"
 )
 
-// errorsWith returns the errors of a file that has only this pair in a section.
-func errorsWith(section, pair string) string {
+// fileWith returns a file that has only this pair in a section.
+func fileWith(section, pair string) string {
 	text := pair
 	parts := strings.Split(section, ".")
 	for i := len(parts) - 1; i >= 0 && section != "top"; i-- {
@@ -17,7 +19,11 @@ func errorsWith(section, pair string) string {
 		}
 		text = parts[i] + ": " + text
 	}
-	_, err := Parse("config.yaml", []byte(text), func(string) (string, bool) { return "", false })
+	return text
+}
+
+func errorsWith(section, pair string) string {
+	_, err := Parse("config.yaml", []byte(fileWith(section, pair)), func(string) (string, bool) { return "", false })
 	return fmt.Sprint(err)
 }
 
@@ -56,8 +62,16 @@ func TestForeignNameIsTheOnlyErrorOfItsEntry(t *testing.T) {
 func TestEveryForeignNameGetsAdviceThatDecodes(t *testing.T) {
 	for _, row := range foreignKeys {
 		list, _, _ := row.place()
-		if got := errorsWith(list, row.example()); strings.Contains(got, "unknown key") || strings.Contains(got, "expected ") {
-			t.Errorf("`%s` in %s gives %s", row.example(), list, got)
+		var root yaml.Node
+		if err := yaml.Unmarshal([]byte(fileWith(list, row.example())), &root); err != nil {
+			t.Fatalf("`%s` is not YAML: %v", row.example(), err)
+		}
+		file := NewForeignFile("config.yaml")
+		file.Decode(root.Content[0], new(Config))
+		for _, fault := range file.Messages() {
+			if !strings.Contains(fault.Message, "is missing") { // The example has only one of the entry's keys.
+				t.Errorf("`%s` in %s gives %v", row.example(), list, fault)
+			}
 		}
 		for name := range strings.FieldsSeq(row.names) {
 			isAdvised := false

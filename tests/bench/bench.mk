@@ -12,12 +12,16 @@ bench-tools: optimized
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
-bench bench-sizing bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
+bench bench-costs bench-sizing bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
 # These benchmarks write the published reports.
 
 bench: bench-tools ## CPU per request for many workloads, latency and memory, compared with nginx and haproxy → docs/bench/edge.md (about 20 min, or 35 with BEFORE=commit or binary, which prints the workloads that changed)
 	$(BENCH) edge -rounds 6 -duration 3s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+
+bench-costs: deps-bench $(if $(WEIR_BIN),,optimized) ## CPU for scrapes, probes, model calls, streams and commands at two sizes, compared with the last release and peers → docs/bench/costs.md (about 7 min)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) costs -weir "$(or $(WEIR_BIN),bin/weir)" -before "$(or $(BEFORE),$(firstword $(RELEASES)))" -rounds 3 -duration 1s -out docs/bench/costs.md $(BENCHFLAGS)
 
 bench-locks: ## time for each request under the locks that a whole gateway or fleet shares, for docs/sizing.md (about 1 min)
 	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./limiter/keyowner ./shaping/permits ./shaping ./gateway/pool/upstream

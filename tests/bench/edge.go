@@ -32,8 +32,8 @@ type edgeLoad struct {
 func edgeLoads() []edgeLoad {
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
-		{key: "key", name: "10,000 API keys with a quota that three gateways share", settings: settings{Key: true}, load: loadTrio},
-		{key: "window", name: "the same with a sliding window of an hour", settings: settings{Key: true, Sliding: true}, load: loadTrio},
+		{key: "key", name: "10,000 API keys with a quota that three gateways share", settings: settings{Key: true}, load: trioLoad(apiKeys)},
+		{key: "window", name: "the same with a sliding window of an hour", settings: settings{Key: true, Sliding: true}, load: trioLoad(apiKeys)},
 		{key: "permits", name: "GET with shared permits and a fair queue", settings: settings{Shared: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript, conns: tlsConns},
@@ -155,6 +155,11 @@ func checkEdgeScenarios(names []string) error {
 	for _, f := range connectionFigures() {
 		keys = append(keys, f.key)
 	}
+	return checkScenarios(names, keys)
+}
+
+// checkScenarios returns an error if a name is not among the keys.
+func checkScenarios(names, keys []string) error {
 	for _, name := range names {
 		if !slices.Contains(keys, name) {
 			return fmt.Errorf("no scenario is called %q: use one of %s", name, strings.Join(keys, ", "))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -34,26 +35,29 @@ type member struct {
 func (member) ClusterKey() string { return base64.StdEncoding.EncodeToString(make([]byte, 32)) }
 
 // KeyHashes returns the hashes of the API keys that keysScript sends, and of the one in requestHeaders.
-func (member) KeyHashes() []string {
+func (s settings) KeyHashes() []string {
 	hash := func(key string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(key))) }
 	hashes := []string{hash(usualKey)}
-	for i := 1; i <= apiKeys; i++ {
+	for i := 1; i <= cmp.Or(s.Keys, apiKeys); i++ {
 		hashes = append(hashes, hash(fmt.Sprint("k-", i)))
 	}
 	return hashes
 }
 
 // keysScript makes wrk send a random one of the API keys with each request.
-var keysScript = fmt.Sprintf(`
+func keysScript(keys int) string {
+	return fmt.Sprintf(`
 local head = "GET %s HTTP/1.1\r\nHost: api.example.com\r\nx-api-key: k-"
 function init() math.randomseed(os.time() + tonumber(wrk.port)) end
 request = function() return head .. math.random(%d) .. "\r\n\r\n" end
-`, requestPath, apiKeys)
+`, requestPath, keys)
+}
 
 // contender starts a gateway like [rig.gateway], and also its peers if it has any. env applies to the first gateway only.
 func (r *rig) contender(ctx context.Context, name string, set settings, env ...string) (*leg, error) {
 	isWeir := strings.HasPrefix(name, "weir") || name == legFastHTTP
-	if !set.Key || !isWeir {
+	isFleet := set.Key || set.Cost.Config == "fleet"
+	if !isFleet || !isWeir {
 		return r.gateway(ctx, name, set, env...)
 	}
 	ports, err := freePorts(trio)
@@ -74,14 +78,21 @@ func (r *rig) contender(ctx context.Context, name string, set settings, env ...s
 	return all[0], awaitCluster(all[0].admin, trio)
 }
 
+// trioLoad returns the load with that many API keys.
+func trioLoad(keys int) loader {
+	return func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+		return loadTrio(ctx, opt, l, d, keys)
+	}
+}
+
 // loadTrio runs three wrk processes, each with a third of the connections. A gateway without peers gets all three.
-func loadTrio(ctx context.Context, opt *options, l *leg, d time.Duration) (sum wrkResult, err error) {
+func loadTrio(ctx context.Context, opt *options, l *leg, d time.Duration, keys int) (sum wrkResult, err error) {
 	script, err := os.CreateTemp("", "weir-bench-keys-")
 	if err != nil {
 		return sum, err
 	}
 	defer os.Remove(script.Name()) //nolint:errcheck // a leftover in the temporary directory harms nobody
-	_, err = script.WriteString(keysScript)
+	_, err = script.WriteString(keysScript(keys))
 	if err = errors.Join(err, script.Close()); err != nil {
 		return sum, err
 	}

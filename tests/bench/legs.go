@@ -62,6 +62,9 @@ type settings struct {
 	Crowd      bool   // so many clients connect at once that nginx must accept more than one in each pass of its event loop
 	SmallPages bool   // weir uses no huge pages
 	Threads    int    // of the gateway; 0: one
+	Keys       int    // number of API keys, with Key; 0: apiKeys
+
+	Cost costSettings // for bench costs, which has templates of its own
 
 	// For bench cores, which uses the same templates.
 	Fleet       bool // weir has the README's settings for three hosts
@@ -170,6 +173,8 @@ func (r *rig) start(ctx context.Context, name string, core, port int, env []stri
 func (r *rig) write(file, name string, set settings) (string, error) {
 	if set.Edge && name != "upstream.conf" {
 		name = "edge-" + name
+	} else if set.Cost.Config != "" && name != "upstream.conf" {
+		name = "costs-" + name
 	}
 	t, err := template.ParseFS(templates, "templates/"+name)
 	if err != nil {

@@ -1,6 +1,7 @@
 // Command bench measures weir beside its peers on one machine, in one run.
 //
 //	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
+//	bench costs   CPU for other work, such as scrapes, probes, model calls and commands, at two sizes
 //	bench cores   requests a second on 1, 2, 4 and more cores, beside nginx
 //	bench instructions  instructions for each request, by package and function, beside an earlier weir
 //	bench queues  calls between services under a flood, and tenants in a shared rate's queue
@@ -75,7 +76,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|cores|instructions|reload|policies|fleet|queues|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
+var errUsage = errors.New("usage: bench edge|costs|cores|instructions|reload|policies|fleet|queues|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -84,7 +85,7 @@ func run(ctx context.Context, args []string) error {
 	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy"}}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with, in the terminal only: a binary, or a commit to build (edge, usage, decisions, permits)")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (edge, costs, usage, decisions, permits)")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
 	flags.Var(&opt.cores, "cores", "numbers of cores for the gateway (cores)")
@@ -119,6 +120,8 @@ func run(ctx context.Context, args []string) error {
 	switch args[0] {
 	case "edge":
 		return runEdge(ctx, opt)
+	case "costs":
+		return runCosts(ctx, opt)
 	case "cores":
 		return runCores(ctx, opt)
 	case "queues":

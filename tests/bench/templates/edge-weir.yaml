@@ -29,7 +29,7 @@ routes:
   - {name: api, pool: api, auth: {require: [key]}}
 plans: [{name: gold, limits: {key: {limit: 1000000000}}}]
 customers:
-{{- range $i, $hash := .Member.KeyHashes}}
+{{- range $i, $hash := .KeyHashes}}
   - {name: customer-{{$i}}, plan: gold, keys: [{sha256: "{{$hash}}"}]}
 {{- end}}
 cluster: {enabled: true, bind: "{{.Member.Bind}}", join: ["{{.Member.Seed}}"], key: "{{.Member.ClusterKey}}"}

@@ -16,6 +16,8 @@ import (
 //	block    CRC-32 of the rest (4 bytes), a field of labels, and for each payer a field with its name and a field of rows
 //	label    a field with the route, a field with the policy
 //	row      the label's position, requests, refused, errors, units, bytes in, bytes out, nanoseconds
+//
+// The last label may be an index; see payerindex.go.
 
 const usualRow = 20 // bytes
 
@@ -41,10 +43,15 @@ func encode(sums []usage.Row) []byte {
 			payers[c.Payer], rows = append(payers[c.Payer], rows...), rows[:0]
 		}
 	}
-	block := appendField(make([]byte, crc32.Size, crc32.Size+usualRow*len(sums)), labels)
+	body := make([]byte, 0, usualRow*len(sums))
 	for payer, rows := range payers {
-		block = appendField(appendField(block, payer), rows)
+		body = appendField(appendField(body, payer), rows)
 	}
+	if len(payers) >= minIndexed {
+		index := encodeIndex(labels, body, len(payers))
+		labels = appendField(appendField(labels, indexLabel), index)
+	}
+	block := append(appendField(make([]byte, crc32.Size), labels), body...)
 	binary.BigEndian.PutUint32(block, crc32.ChecksumIEEE(block[crc32.Size:]))
 	return block
 }
@@ -53,27 +60,36 @@ func appendField[T ~string | ~[]byte](b []byte, field T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
 }
 
-// cursor is the unread part of a block whose checksum is right.
+// cursor is the unread part of a block. In a damaged block it returns wrong values, but stays within the block.
 type cursor []byte
 
 func (c *cursor) number() int64 {
 	n, size := binary.Uvarint(*c)
-	*c = (*c)[max(size, 1):]
+	c.take(uint64(max(size, 1)))
 	return int64(n)
 }
 
-func (c *cursor) field() (field cursor) {
-	n := c.number()
-	field, *c = (*c)[:n], (*c)[n:]
-	return field
+func (c *cursor) take(n uint64) (taken cursor) {
+	n = min(n, uint64(len(*c)))
+	taken, *c = (*c)[:n], (*c)[n:]
+	return taken
+}
+
+func (c *cursor) field() cursor { return c.take(uint64(c.number())) }
+
+func (c *cursor) word() uint32 {
+	var word [wordSize]byte
+	copy(word[:], c.take(wordSize))
+	return binary.BigEndian.Uint32(word[:])
 }
 
 // reader adds blocks to sums.
 type reader struct {
-	query  *usage.Query        // nil reads each row as it is
-	among  map[string][]string // the query's, sorted
-	payers map[string]choice
-	visit  func(usage.Key, usage.Counts) // takes the rows instead of the sums; may be nil
+	query   *usage.Query        // nil reads each row as it is
+	among   map[string][]string // the query's, sorted
+	filters []filter
+	payers  map[string]choice
+	visit   func(usage.Key, usage.Counts) // takes the rows instead of the sums; may be nil
 }
 
 // choice is what a query makes of a payer or a label.
@@ -85,6 +101,7 @@ type choice struct {
 func newReader(q *usage.Query) reader {
 	r := reader{query: q, among: map[string][]string{}, payers: map[string]choice{}}
 	if q != nil {
+		r.filters = filtersOf(q)
 		for name, wanted := range q.Among {
 			r.among[name] = slices.Sorted(slices.Values(wanted))
 		}
@@ -93,16 +110,23 @@ func newReader(q *usage.Query) reader {
 }
 
 func (r reader) add(sums books.Sums, block cursor) error {
-	if len(block) < crc32.Size || binary.BigEndian.Uint32(block) != crc32.ChecksumIEEE(block[crc32.Size:]) {
-		return errDamaged
+	list, index := split(block)
+	payers, found := index.find(r.filters)
+	if !found {
+		if len(block) < crc32.Size || binary.BigEndian.Uint32(block) != crc32.ChecksumIEEE(block[crc32.Size:]) {
+			return errDamaged
+		}
+		payers = index.payers
 	}
-	block = block[crc32.Size:]
+	if len(payers) == 0 {
+		return nil
+	}
 	var labels []choice
-	for list := block.field(); len(list) > 0; {
+	for len(list) > 0 {
 		labels = append(labels, r.label(string(list.field()), string(list.field())))
 	}
-	for len(block) > 0 {
-		payer, rows := r.payer(block.field()), block.field()
+	for len(payers) > 0 {
+		payer, rows := r.payer(payers.field()), payers.field()
 		var sum *usage.Counts // saves a lookup while rows go to the same key
 		for key := payer.Key; len(rows) > 0 && !payer.skip; {
 			label := &labels[rows.number()]
@@ -150,16 +174,20 @@ func (r reader) payer(stored []byte) choice {
 	c.Payer = usage.Payer(stored)
 	if r.query != nil {
 		for name, want := range r.query.Where {
-			c.skip = c.skip || name != usage.ByRoute && name != usage.ByPolicy && c.Payer.Get(name) != want
+			c.skip = c.skip || (isOfPayer(name) && c.Payer.Get(name) != want)
 		}
 		for name, wanted := range r.among {
 			_, found := slices.BinarySearch(wanted, c.Payer.Get(name))
 			c.skip = c.skip || !found
 		}
-		if !c.skip {
-			c.Payer = c.Payer.Only(r.query.By)
+		if c.skip {
+			return c // Remembering it would cost more than checking it again.
 		}
+		c.Payer = c.Payer.Only(r.query.By)
 	}
 	r.payers[string(stored)] = c
 	return c
 }
+
+// isOfPayer reports whether a filter's name is a dimension of the payer.
+func isOfPayer(name string) bool { return name != usage.ByRoute && name != usage.ByPolicy }

@@ -46,7 +46,7 @@ var owners = map[string][]string{
 	"github.com/dchest/siphash":           {"limiter"},
 	"github.com/fsnotify/fsnotify":        {"internal/files/filewatch"},
 	"github.com/golang-jwt/jwt/v5":        {"gateway/request/jwt"},
-	"github.com/google/btree":             {"internal/control"},
+	"github.com/google/btree":             {"internal/control", "internal/customer"},
 	"github.com/hashicorp/memberlist":     {"internal/cluster"},
 	"github.com/hashicorp/raft":           {"internal/control/raftlog"},
 	"github.com/jackc/pgx/v5":             {"internal/remote/postgres"},

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/btree"
 )
 
 // Key is what a request may know of an API key.
@@ -38,10 +40,11 @@ type Directory struct {
 
 	incomplete atomic.Bool
 
-	// writing is held by each change. It guards the accounts' stored and keys, file and schedule. No request waits for it.
+	// writing is held by each change. It guards the accounts' stored and keys, file, schedule and sorted. No request waits for it.
 	writing  sync.Mutex
 	file     map[string]*Customer
 	schedule schedule
+	sorted   *btree.BTreeG[*account] // accounts that Sorted yields
 
 	mu       sync.RWMutex // changes of these also hold writing
 	accounts map[string]*account

@@ -136,6 +136,7 @@ func (d *Directory) activateLocked(a *account) {
 		c = a.stored
 	}
 	c = d.schedule.place(a, a.withCredits(c))
+	d.sortLocked(a, a.active.Load(), c)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.countLocked(a.active.Swap(c), -1)
@@ -146,7 +147,7 @@ func (d *Directory) activateLocked(a *account) {
 }
 
 func (d *Directory) countLocked(c *Customer, change int) {
-	if c == nil || c.Deleted {
+	if !exists(c) {
 		return
 	}
 	d.plans[c.Plan] += change

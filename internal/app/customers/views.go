@@ -133,19 +133,8 @@ func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.Cu
 	if _, err := r.latest(c.Context()); err != nil {
 		return page, err
 	}
-	search := strings.ToLower(q.Search)
-	var found []*customer.Customer
-	for one := range r.directory.Billable() {
-		otherPlan := q.Plan != "" && one.Plan != q.Plan
-		if one.Deleted || otherPlan || q.Suspended && !one.Suspended || !contains(one.Name, search) {
-			continue
-		}
-		page.Total++
-		if one.Name > q.After {
-			found = append(found, one)
-		}
-	}
-	slices.SortFunc(found, func(a, b *customer.Customer) int { return strings.Compare(a.Name, b.Name) })
+	found, total := findCustomers(r.directory, q)
+	page.Total = total
 	if q.ByMatch() {
 		found = bestMatches(found, q.Search, q.Size())
 	}
@@ -158,6 +147,38 @@ func (r *Registry) listCustomers(c *api.Call, q api.CustomersQuery) (page api.Cu
 		page.Customers = append(page.Customers, r.customerView(one, time.Now()))
 	}
 	return page, nil
+}
+
+// findCustomers returns the matches after q.After in order of name, and the number of all matches.
+// Unless they are to be sorted by match, it returns at most one more than a page.
+func findCustomers(directory *customer.Directory, q api.CustomersQuery) (found []*customer.Customer, total int) {
+	search := strings.ToLower(q.Search)
+	matches := func(c *customer.Customer) bool {
+		otherPlan := q.Plan != "" && c.Plan != q.Plan
+		return !otherPlan && (c.Suspended || !q.Suspended) && contains(c.Name, search)
+	}
+	for c := range directory.Sorted(q.After) {
+		if len(found) > q.Size() && !q.ByMatch() {
+			break
+		}
+		if matches(c) {
+			found = append(found, c)
+		}
+	}
+	if search != "" || q.Suspended { // The directory counts customers only by plan.
+		for c := range directory.Sorted("") {
+			if matches(c) {
+				total++
+			}
+		}
+		return found, total
+	}
+	for plan, customers := range directory.Plans() {
+		if q.Plan == "" || plan == q.Plan {
+			total += customers
+		}
+	}
+	return found, total
 }
 
 // bestMatches returns the customers whose names are closest to a search, which they all contain. Ties keep their order.

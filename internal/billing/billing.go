@@ -74,6 +74,7 @@ type Biller struct {
 	Options
 	dir      *directory
 	terms    atomic.Pointer[version] // of the last configuration that was asked about
+	indexes  monthIndexes
 	lease    lease
 	copying  turn
 	noting   turn   // guards recorded
@@ -87,6 +88,7 @@ type Biller struct {
 // New returns a biller that answers other gateways at once. It touches neither disk nor network.
 func New(o Options) *Biller {
 	b := &Biller{Options: o, dir: directoryIn(o.DataDir), copying: make(turn, 1), noting: make(turn, 1)}
+	b.indexes = monthIndexes{building: make(turn, 1), maxBytes: maxIndexBytes}
 	b.serve()
 	return b
 }
@@ -115,6 +117,14 @@ func monthAfter(month string, n int) string {
 
 // Invoices answers GET /api/v1/invoice: with the stored invoices of a closed month, or with a draft.
 func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
+	return invoice.Collect(func(visit func(invoice.Invoice)) (*invoice.Statement, error) {
+		return b.EachInvoice(ctx, params, visit)
+	})
+}
+
+// EachInvoice is Invoices for a caller that needn't hold them all. It visits them in order, and returns the rest of the statement.
+// After an error, the invoices that it has visited must not be used.
+func (b *Biller) EachInvoice(ctx context.Context, params url.Values, visit func(invoice.Invoice)) (*invoice.Statement, error) {
 	currentPrices, err := strconv.ParseBool(cmp.Or(params.Get("current_prices"), "false"))
 	if err != nil {
 		return nil, report.Invalid("current_prices must be true or false")
@@ -130,17 +140,17 @@ func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Stat
 		if currentPrices {
 			return nil, report.Invalid("the month is closed, so its prices can't change: omit --current-prices")
 		}
-		return b.stored(ctx, c, q)
+		return b.stored(ctx, c, q, visit)
 	}
 	m, err := b.basisOf(ctx, c, q, currentPrices)
 	if err != nil {
 		return nil, err
 	}
-	d, err := b.draft(ctx, c, m, q, false)
+	d, err := b.draft(ctx, c, m, q, false, visit)
 	if err != nil {
 		return nil, err
 	}
-	if len(d.Invoices) == 0 {
+	if len(d.Totals) == 0 {
 		d.PayerColumns = m.schema.By
 	}
 	return d.Statement, nil

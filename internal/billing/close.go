@@ -47,7 +47,7 @@ func (b *Biller) Close(ctx context.Context, o Order) (*invoice.Statement, error)
 	for range maxAttempts {
 		c := b.refresh(ctx)
 		if len(c.closingsOf(q.From.Format(monthLayout))) > 0 {
-			s, err := b.stored(ctx, c, q)
+			s, err := invoice.Collect(func(visit func(invoice.Invoice)) (*invoice.Statement, error) { return b.stored(ctx, c, q, visit) })
 			if err == nil && o.Resend {
 				b.Announce(ctx, s)
 			}
@@ -74,10 +74,12 @@ func (b *Biller) tryClose(ctx context.Context, c *catalog, q usage.Query, o Orde
 	if len(m.terms().Prices) == 0 {
 		return nil, Refusal(month + " had no prices when it ended, so it would be closed without invoices: pass --current-prices")
 	}
-	d, err := b.draft(ctx, c, m, q, true)
+	invoices := []invoice.Invoice{}
+	d, err := b.draft(ctx, c, m, q, true, func(in invoice.Invoice) { invoices = append(invoices, in) })
 	if err != nil {
 		return nil, err
 	}
+	d.Invoices = invoices
 	if !d.Complete && !o.AllowIncomplete {
 		return nil, refuseIncomplete(month, d.Gaps)
 	}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"weir/internal/usage"
@@ -86,10 +87,15 @@ type header struct {
 	Plans map[string][]byte `json:"plans,omitempty"` // billedPlans as documents, by month; none if no plan cost anything
 }
 
+// compressors has spare gzip writers. One is far larger than a batch of a monthIndex.
+var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+
 // encode returns a document. A line without routes has those of the line before it.
 func encode(ctx context.Context, first any, invoices []invoice.Invoice) ([]byte, error) {
 	var content bytes.Buffer
-	compressed := gzip.NewWriter(&content)
+	compressed := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(compressed)
+	compressed.Reset(&content)
 	lines := json.NewEncoder(compressed)
 	if err := lines.Encode(first); err != nil {
 		return nil, err

@@ -15,16 +15,19 @@ import (
 // draft is an open month's statement, with what closing it would store.
 type draft struct {
 	*invoice.Statement
-	prices []config.Price
-	header header
-	late   report.Coverage // of the late usage
+	month     string
+	prices    []config.Price
+	header    header
+	late      report.Coverage // of the late usage
+	lateLines lateLines
 }
 
 // draft prices an open month, adds the late usage of closed months, and says what edits did to it.
-func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query, closing bool) (*draft, error) {
+// It visits the invoices instead of keeping them.
+func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query, closing bool, visit func(invoice.Invoice)) (*draft, error) {
 	month := q.From.Format(monthLayout)
 	schema := m.schema
-	d := &draft{prices: m.terms().Prices}
+	d := &draft{month: month, prices: m.terms().Prices, lateLines: lateLines{}}
 	d.header = header{By: schema.By, Zone: schema.Zone.String(), Seen: map[string]usage.Counts{}}
 
 	// After a change of usage.timezone, a month still begins where the closed one before it ended.
@@ -52,13 +55,10 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 		}
 	}
 	watched := watchLosses(view, m, q)
-	d.Statement, err = invoice.MakeWithPlans(ctx, watched, d.prices, m.plans, schema, q, time.Now())
+	accounts, err := invoice.Read(ctx, watched, d.prices, m.plans, schema, q, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	d.Month = month
-	d.Seller = m.conf.Invoices.Seller
-	d.Footer = m.conf.Invoices.Footer
 
 	findings := slices.Concat(c.findings(month), b.doubtedCustomers(m, q), m.planFindings(q), watched.findings(), m.findings)
 	if m.plans != nil {
@@ -71,9 +71,8 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 	if err != nil {
 		return nil, err
 	}
-	for i := range d.Invoices {
-		in := &d.Invoices[i]
-		in.Details = m.customers.detailsOf(in.Payer[subscription.Dimension])
+	if err := d.bill(ctx, accounts, m, visit); err != nil {
+		return nil, err
 	}
 	edits, err := m.review(ctx, view, q)
 	if err != nil {
@@ -86,6 +85,25 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 	}
 	b.tell(d.Statement, slices.Concat(findings, late, edits)...)
 	return d, nil
+}
+
+// bill visits the invoices with their late lines and the customers' details, and sets the rest of the statement.
+func (d *draft) bill(ctx context.Context, accounts invoice.Accounts, m *basis, visit func(invoice.Invoice)) (err error) {
+	totals := invoice.Totals{}
+	add, finish := d.lateLines.merge(func(in invoice.Invoice) {
+		in.Details = m.customers.detailsOf(in.Payer[subscription.Dimension])
+		totals.Add(&in)
+		visit(in)
+	})
+	if d.Statement, err = accounts.Bill(ctx, add); err != nil {
+		return err
+	}
+	finish()
+	d.Totals = totals.Text()
+	d.Month = d.month
+	d.Seller = m.conf.Invoices.Seller
+	d.Footer = m.conf.Invoices.Footer
+	return nil
 }
 
 // findings returns what an open month must say about the closed ones.

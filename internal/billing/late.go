@@ -77,7 +77,6 @@ type lateSearch struct {
 	where   map[string]string
 	headers map[string]*header // by name
 
-	lines    map[invoiceKey][]*invoice.Line
 	findings []finding
 }
 
@@ -89,7 +88,7 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 		return nil, nil
 	}
 	next := monthAfter(months[len(months)-1], 1)
-	if d.Month < next || d.Month > next && !closing {
+	if d.month < next || d.month > next && !closing {
 		return nil, nil
 	}
 	s := &lateSearch{
@@ -100,12 +99,11 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 		closing: closing,
 		where:   q.Where,
 		headers: map[string]*header{},
-		lines:   map[invoiceKey][]*invoice.Line{},
 	}
-	if d.Month > next {
+	if d.month > next {
 		s.findings = append(s.findings, notice(kindClosing, "%s is still open", next))
 	}
-	oldest := monthAfter(d.Month, -lateMonths)
+	oldest := monthAfter(d.month, -lateMonths)
 	for _, month := range months {
 		if month < oldest {
 			continue
@@ -121,7 +119,6 @@ func (b *Biller) addLate(ctx context.Context, c *catalog, view Usage, d *draft, 
 			s.findings = append(s.findings, notice(kindLate, "late usage for %s can no longer be determined: %v", month, err))
 		}
 	}
-	addLines(d.Statement, s.lines)
 	return s.findings, nil
 }
 
@@ -285,7 +282,7 @@ func (s *lateSearch) settle(open balance, month string, h *header) (short []stri
 		l.Late = month
 		l.From = h.Statement.From
 		l.To = h.Statement.To
-		s.lines[key.invoiceKey] = append(s.lines[key.invoiceKey], l)
+		s.draft.lateLines[key.invoiceKey] = append(s.draft.lateLines[key.invoiceKey], l)
 		late++
 		if l.Quantity < 0 && l.Measure != config.FeeMeasure {
 			moved++
@@ -319,25 +316,39 @@ func some(list []string) string {
 	return printable.List(list, most)
 }
 
-// addLines appends lines to the invoices of a statement, and begins those that it lacks.
-func addLines(s *invoice.Statement, lines map[invoiceKey][]*invoice.Line) {
-	if len(lines) == 0 {
-		return
+// lateLines is the late usage that each invoice gets.
+type lateLines map[invoiceKey][]*invoice.Line
+
+// merge returns add, which takes a month's invoices in order and passes them to visit with their late lines.
+// Invoices that have only late lines are visited in their place, and the last of them by finish.
+func (lines lateLines) merge(visit func(invoice.Invoice)) (add func(invoice.Invoice), finish func()) {
+	keys := slices.SortedFunc(maps.Keys(lines), invoiceKey.compare)
+	visitNext := func(own []*invoice.Line) {
+		key := keys[0]
+		keys = keys[1:]
+		in := invoice.Invoice{Payer: maps.Collect(key.payer.All()), Currency: key.currency, Lines: append(own, lines[key]...)}
+		in.AddUp()
+		visit(in)
 	}
-	all := map[invoiceKey]invoice.Invoice{}
-	for _, in := range s.Invoices {
-		all[invoiceKeyOf(&in)] = in
+	add = func(in invoice.Invoice) {
+		for len(keys) > 0 {
+			switch order := keys[0].compare(invoiceKeyOf(&in)); {
+			case order < 0:
+				visitNext(nil)
+			case order == 0:
+				visitNext(in.Lines)
+				return
+			default:
+				visit(in)
+				return
+			}
+		}
+		visit(in)
 	}
-	for key, late := range lines {
-		all[key] = invoice.Invoice{
-			Payer:    maps.Collect(key.payer.All()),
-			Currency: key.currency,
-			Lines:    append(all[key].Lines, late...),
+	finish = func() {
+		for len(keys) > 0 {
+			visitNext(nil)
 		}
 	}
-	s.Invoices = s.Invoices[:0]
-	for _, key := range slices.SortedFunc(maps.Keys(all), invoiceKey.compare) {
-		s.Invoices = append(s.Invoices, all[key])
-	}
-	s.AddUp()
+	return add, finish
 }

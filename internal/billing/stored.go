@@ -13,16 +13,24 @@ import (
 	"weir/internal/usage/report"
 )
 
-// stored returns the invoices of a closed month that q selects. It needs the usage store only for a trace.
-func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoice.Statement, error) {
+// stored visits the invoices of a closed month that q selects, and returns the rest of the statement.
+// It needs the usage store only for a trace.
+func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query, visit func(invoice.Invoice)) (*invoice.Statement, error) {
 	month := q.From.Format(monthLayout)
 	closings := c.closingsOf(month)
 	headers := make([]header, len(closings))
-	invoices := []invoice.Invoice{}
+	totals := invoice.Totals{}
+	var toTrace []invoice.Invoice
 	for i, e := range closings {
-		err := c.read(ctx, e, &headers[i], func(in invoice.Invoice) {
-			if selects(q, in.Payer) {
-				invoices = append(invoices, in)
+		err := b.readClosed(ctx, c, e, q, &headers[i], func(in invoice.Invoice) {
+			if !selects(q, in.Payer) {
+				return
+			}
+			totals.Add(&in)
+			if len(q.By) > 0 {
+				toTrace = append(toTrace, in)
+			} else {
+				visit(in)
 			}
 		})
 		if err != nil {
@@ -37,12 +45,11 @@ func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoic
 	}
 	s := h.Statement
 	s.Closed = !time.Now().Before(s.To)
-	s.Invoices = invoices
-	if len(invoices) == 0 {
+	if len(totals) == 0 {
 		s.PayerColumns = h.By
 	}
 	s.Unpriced = slices.DeleteFunc(s.Unpriced, func(u invoice.Unpriced) bool { return !selects(q, u.Payer) })
-	s.AddTotals()
+	s.Totals = totals.Text()
 	for _, f := range c.flaws() {
 		if slices.Contains(f.months, month) {
 			found := notice(kindClosing, "%s", f.detail)
@@ -52,9 +59,27 @@ func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoic
 		}
 	}
 	if len(q.By) > 0 {
-		return &s, b.trace(ctx, &s, h, q)
+		if err := b.trace(ctx, &s, toTrace, h, q); err != nil {
+			return nil, err
+		}
+		for _, in := range toTrace {
+			visit(in)
+		}
 	}
 	return &s, nil
+}
+
+// readClosed is catalog.read, but may skip what q doesn't select.
+func (b *Biller) readClosed(ctx context.Context, c *catalog, e entry, q usage.Query, h *header, visit func(invoice.Invoice)) error {
+	needsPlans := len(q.By) > 0
+	if len(q.Where) == 0 || needsPlans {
+		return c.read(ctx, e, h, visit)
+	}
+	x, err := b.indexes.of(ctx, c, e)
+	if err != nil {
+		return err
+	}
+	return x.read(ctx, q, h, visit)
 }
 
 func selects(q usage.Query, payer map[string]string) bool {
@@ -83,7 +108,7 @@ func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, plans bi
 }
 
 // trace adds the hours or days to the lines whose usage is still what was billed.
-func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q usage.Query) error {
+func (b *Biller) trace(ctx context.Context, s *invoice.Statement, invoices []invoice.Invoice, h *header, q usage.Query) error {
 	view, err := b.Survey(ctx)
 	if err != nil {
 		return err
@@ -107,7 +132,7 @@ func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q u
 		}
 	}
 	untraced := 0
-	for _, in := range s.Invoices {
+	for _, in := range invoices {
 		for _, l := range in.Lines {
 			l.Trace = traces[exactLine{keyOf(&in, l), l.From.Unix(), l.Quantity}]
 			if l.Trace == nil && l.Late == "" && l.Measure != config.FeeMeasure {

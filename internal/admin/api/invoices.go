@@ -42,8 +42,20 @@ func (c *Call) sendPage(p paged) error {
 	return nil
 }
 
-// maxBuffered is the most invoices that a response holds in memory as JSON.
+// maxBuffered is the most invoices that a response holds in memory as JSON or CSV.
 const maxBuffered = 1000
+
+func (c *Call) sendCSV(t Tabular) {
+	const media = "text/csv; charset=utf-8"
+	s, isStatement := t.(*invoice.Statement)
+	if !isStatement || len(s.Invoices) <= maxBuffered {
+		c.send(media, t.Table().CSV())
+		return
+	}
+	c.answered = true
+	c.Header().Set("Content-Type", media)
+	_ = s.WriteCSV(c.w) // it fails only if the client has left
+}
 
 // streamStatement writes a statement as JSON, one invoice at a time.
 func streamStatement(w http.ResponseWriter, s *invoice.Statement) {

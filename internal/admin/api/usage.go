@@ -154,7 +154,7 @@ func HandleReport[T Tabular](e Endpoint[ReportQuery, T], read func(context.Conte
 		}
 		switch q.Format {
 		case "csv":
-			c.send("text/csv; charset=utf-8", result.Table().CSV())
+			c.sendCSV(result)
 		case "table":
 			c.send(mediaText, result.Table().Text())
 		case "html":

@@ -66,9 +66,6 @@ func (m *Metering) handOverInvoices(d component.Deadline) error {
 
 // Invoices returns a month's invoices, for the parameters of GET /api/v1/invoice.
 func (m *Metering) Invoices(ctx context.Context, params url.Values) (*invoice.Statement, error) {
-	if !params.Has("customer") && !params.Has("where.customer") {
-		m.saveMemory(ctx)
-	}
 	return m.biller.Invoices(ctx, params)
 }
 
@@ -86,7 +83,6 @@ func (m *Metering) invoiceRoutes() []api.Route {
 
 func (m *Metering) closeMonth(c *api.Call, r api.CloseRequest) (*invoice.Statement, error) {
 	c.Audit("month", r.Month, "early", r.Early, "allow_incomplete", r.AllowIncomplete, "current_prices", r.CurrentPrices)
-	m.saveMemory(c.Context())
 	s, err := m.biller.Close(c.Context(), billing.Order{
 		Month:           r.Month,
 		Early:           r.Early,

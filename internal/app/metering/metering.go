@@ -54,7 +54,6 @@ type Metering struct {
 	handover *handover.Handover
 	upkeep   *upkeep
 	biller   *billing.Biller
-	heap     tightHeap
 }
 
 // New connects the meter to the journal and the usage store. It writes nothing, and uses no network.

@@ -14,20 +14,66 @@ import (
 )
 
 func (m *Metering) topInvoices(c *api.Call, q api.TopInvoicesQuery) (api.TopInvoices, error) {
-	s, err := m.Invoices(c.Context(), url.Values{"month": {q.Month}})
+	r := newRanking(q.Search, q.Limit.Int())
+	s, err := m.biller.EachInvoice(c.Context(), url.Values{"month": {q.Month}}, r.add)
 	if err != nil {
 		return api.TopInvoices{}, api.ReportProblem(err)
 	}
-	return largestInvoices(s, q.Search, q.Limit.Int()), nil
+	return r.top(s), nil
 }
 
-// largestInvoices sums up a statement, and lists the largest invoices that match a search.
-func largestInvoices(s *invoice.Statement, search string, limit int) api.TopInvoices {
+// rankingBatch is the fewest invoices that a ranking collects before it drops the smaller ones.
+const rankingBatch = 1000
+
+// ranking keeps the largest invoices that match a search.
+type ranking struct {
+	search string // in lower case
+	limit  int
+
+	count, matches int
+	largest        []match
+}
+
+type match struct {
+	invoice.Invoice
+	size float64 // the total, or infinity for the payer whose whole name was searched for
+}
+
+func newRanking(search string, limit int) *ranking {
+	return &ranking{search: strings.ToLower(search), limit: limit}
+}
+
+func (r *ranking) add(in invoice.Invoice) {
+	r.count++
+	if !mentions(&in, r.search) {
+		return
+	}
+	r.matches++
+	size, _ := strconv.ParseFloat(in.Total, 64) // a total is always a decimal
+	isSearched := func(name string) bool { return strings.EqualFold(name, r.search) }
+	if r.search != "" && slices.ContainsFunc(slices.Collect(maps.Values(in.Payer)), isSearched) {
+		size = math.Inf(1)
+	}
+	r.largest = append(r.largest, match{in, size})
+	if len(r.largest)-r.limit >= max(r.limit, rankingBatch) {
+		r.trim()
+	}
+}
+
+// trim sorts the matches, and drops those beyond the limit. Of equal ones, the earlier stay.
+func (r *ranking) trim() {
+	slices.SortStableFunc(r.largest, func(a, b match) int { return cmp.Compare(b.size, a.size) })
+	r.largest = r.largest[:min(r.limit, len(r.largest))]
+}
+
+// top sums up the statement whose invoices were added.
+func (r *ranking) top(s *invoice.Statement) api.TopInvoices {
 	top := api.TopInvoices{
 		Month:    s.Month,
 		Ended:    s.Closed,
 		Totals:   s.Totals,
-		Count:    len(s.Invoices),
+		Count:    r.count,
+		Matches:  r.matches,
 		Invoices: []invoice.Invoice{},
 		Notices:  s.Notices,
 		Coverage: s.Coverage,
@@ -38,26 +84,9 @@ func largestInvoices(s *invoice.Statement, search string, limit int) api.TopInvo
 	for _, u := range s.Unpriced {
 		top.Unpriced += u.Requests
 	}
-	type match struct {
-		*invoice.Invoice
-		size float64 // the total, or infinity for the payer whose whole name was searched for
-	}
-	var matches []match
-	search = strings.ToLower(search)
-	isSearched := func(name string) bool { return strings.EqualFold(name, search) }
-	for i := range s.Invoices {
-		if in := &s.Invoices[i]; mentions(in, search) {
-			size, _ := strconv.ParseFloat(in.Total, 64) // a total is always a decimal
-			if search != "" && slices.ContainsFunc(slices.Collect(maps.Values(in.Payer)), isSearched) {
-				size = math.Inf(1)
-			}
-			matches = append(matches, match{in, size})
-		}
-	}
-	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.size, a.size) })
-	top.Matches = len(matches)
-	for _, m := range matches[:min(limit, len(matches))] {
-		top.Invoices = append(top.Invoices, *m.Invoice)
+	r.trim()
+	for _, m := range r.largest {
+		top.Invoices = append(top.Invoices, m.Invoice)
 	}
 	return top
 }

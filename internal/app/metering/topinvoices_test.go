@@ -2,10 +2,37 @@ package metering
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"weir/internal/admin/api"
 	"weir/internal/usage/invoice"
 )
+
+func largestInvoices(s *invoice.Statement, search string, limit int) api.TopInvoices {
+	r := newRanking(search, limit)
+	for _, in := range s.Invoices {
+		r.add(in)
+	}
+	return r.top(s)
+}
+
+func TestRankingInBatchesEqualsOneSort(t *testing.T) {
+	s := new(invoice.Statement)
+	for i := range 5 * rankingBatch {
+		s.Invoices = append(s.Invoices, invoice.Invoice{Number: fmt.Sprint(i), Total: fmt.Sprintf("%03d.00", i*7919%997)})
+	}
+	want := slices.Clone(s.Invoices)
+	slices.SortStableFunc(want, func(a, b invoice.Invoice) int { return strings.Compare(b.Total, a.Total) })
+	for _, limit := range []int{1, 100, rankingBatch + 1, len(want)} {
+		top := largestInvoices(s, "", limit)
+		sameNumber := func(a, b invoice.Invoice) bool { return a.Number == b.Number }
+		if !slices.EqualFunc(top.Invoices, want[:limit], sameNumber) || top.Count != len(want) || top.Matches != len(want) {
+			t.Errorf("the largest %d of %d invoices differ from those of one sort, or %d and %d were counted", limit, len(want), top.Count, top.Matches)
+		}
+	}
+}
 
 func TestLargestInvoices(t *testing.T) {
 	s := &invoice.Statement{Invoices: []invoice.Invoice{

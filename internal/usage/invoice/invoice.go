@@ -7,7 +7,6 @@ package invoice
 import (
 	"context"
 	"maps"
-	"math/big"
 	"net/url"
 	"slices"
 	"strings"
@@ -59,21 +58,44 @@ type calculation struct {
 	touched  []*account          // those with pending quantities
 }
 
-// MakeWithPlans returns the invoices for a query from Parse, at the prices of [config.Config.AllPrices]. It stops when ctx ends.
-// Unless customers is nil, the payers of s must be customers.
+// MakeWithPlans is Read and Bill. The statement has all invoices.
 func MakeWithPlans(
 	ctx context.Context, books Books, prices []config.Price, customers *subscription.List, s report.Schema, q usage.Query, now time.Time,
 ) (*Statement, error) {
+	accounts, err := Read(ctx, books, prices, customers, s, q, now)
+	if err != nil {
+		return nil, err
+	}
+	return Collect(func(visit func(Invoice)) (*Statement, error) { return accounts.Bill(ctx, visit) })
+}
+
+// Accounts is the payers' priced usage, before it becomes invoices.
+type Accounts struct{ calculation *calculation }
+
+// Bill visits the invoices in order of payer and currency, and returns the rest of the statement. It forgets each account and
+// its invoices as it goes, so it can be called only once. It stops when ctx ends.
+func (a Accounts) Bill(ctx context.Context, visit func(Invoice)) (*Statement, error) {
+	if err := a.calculation.bill(ctx, visit); err != nil {
+		return nil, err
+	}
+	return new(a.calculation.Statement), nil // a copy lets the calculation go
+}
+
+// Read prices the usage for a query from Parse, at the prices of [config.Config.AllPrices]. It stops when ctx ends.
+// Unless customers is nil, the payers of s must be customers.
+func Read(
+	ctx context.Context, books Books, prices []config.Price, customers *subscription.List, s report.Schema, q usage.Query, now time.Time,
+) (Accounts, error) {
 	dimensions := s.By
 	if customers != nil {
 		var err error
 		if dimensions, err = Dimensions(s.By, prices); err != nil {
-			return nil, err
+			return Accounts{}, err
 		}
 	}
 	list, err := compile(ctx, prices, s, dimensions)
 	if err != nil {
-		return nil, err
+		return Accounts{}, err
 	}
 	c := &calculation{
 		priceList: list,
@@ -103,7 +125,7 @@ func MakeWithPlans(
 				part.Where[usage.ByPolicy] = policy
 			}
 			if err := c.read(ctx, books, part, policy, len(q.By) > 0); err != nil {
-				return nil, err
+				return Accounts{}, err
 			}
 		}
 		for _, a := range c.touched {
@@ -113,12 +135,9 @@ func MakeWithPlans(
 		}
 		c.touched = slices.DeleteFunc(c.touched, func(a *account) bool { return a.pendingFrom.IsZero() })
 	}
-	if err := c.bill(ctx); err != nil {
-		return nil, err
-	}
-	statement := c.Statement // lets the accounts go
-	statement.Coverage = books.Coverage(q.From, q.To)
-	return &statement, nil
+	c.touched = nil
+	c.Coverage = books.Coverage(q.From, q.To)
+	return Accounts{c}, nil
 }
 
 // read gives the sums of one policy, in a period of constant prices, to the payers' accounts.
@@ -183,8 +202,9 @@ func scan(ctx context.Context, books Books, q usage.Query, visit func(usage.Sum)
 // maxUnpriced bounds the entries of Statement.Unpriced that name a payer. The rest are summed by route.
 const maxUnpriced = 100_000
 
-// bill writes the accounts' invoices and their unpriced usage into the statement.
-func (c *calculation) bill(ctx context.Context) error {
+// bill visits the accounts' invoices, and writes their totals and unpriced usage into the statement.
+func (c *calculation) bill(ctx context.Context, visit func(Invoice)) error {
+	totals := Totals{}
 	rest := make([]unclaimed, len(c.routes))
 	for _, payer := range slices.Sorted(maps.Keys(c.accounts)) {
 		if err := ctx.Err(); err != nil {
@@ -196,7 +216,11 @@ func (c *calculation) bill(ctx context.Context) error {
 		if failure := c.chargeFees(a); failure != "" {
 			c.Unpriced = append(c.Unpriced, Unpriced{Payer: names, Reason: "its fee is not billed: " + failure})
 		}
-		c.Invoices = append(c.Invoices, c.invoicesOf(a, names)...)
+		for _, in := range c.invoicesOf(a, names) {
+			in.AddUp()
+			totals.Add(&in)
+			visit(in)
+		}
 		slices.SortFunc(a.plans, func(p, other *accountPlan) int { return strings.Compare(p.name, other.name) })
 		for _, p := range a.plans {
 			for route := range p.unclaimed {
@@ -216,7 +240,7 @@ func (c *calculation) bill(ctx context.Context) error {
 		}
 	}
 	c.listUnpriced(rest, map[string]string{}, "the sum of all further payers: filter by payer to see one")
-	c.AddUp()
+	c.Totals = totals.Text()
 	return nil
 }
 
@@ -233,33 +257,4 @@ func (c *calculation) listUnpriced(byRoute []unclaimed, payer map[string]string,
 		}
 	}
 	slices.SortFunc(c.Unpriced[start:], func(a, b Unpriced) int { return strings.Compare(a.Route, b.Route) })
-}
-
-// AddUp sets the amounts of the lines from their quantities and prices, and all totals from those amounts.
-func (s *Statement) AddUp() {
-	for i := range s.Invoices {
-		in := &s.Invoices[i]
-		total := new(big.Rat)
-		for _, l := range in.Lines {
-			l.Amount = round(new(big.Rat).Mul(decimal(l.Price), big.NewRat(l.Quantity, l.Per)), in.Currency)
-			total.Add(total, decimal(l.Amount))
-		}
-		in.Total = round(total, in.Currency)
-	}
-	s.AddTotals()
-}
-
-// AddTotals sets Totals from the totals of the invoices.
-func (s *Statement) AddTotals() {
-	sums := map[string]*big.Rat{}
-	for _, in := range s.Invoices {
-		if sums[in.Currency] == nil {
-			sums[in.Currency] = new(big.Rat)
-		}
-		sums[in.Currency].Add(sums[in.Currency], decimal(in.Total))
-	}
-	s.Totals = map[string]string{}
-	for currency, sum := range sums {
-		s.Totals[currency] = round(sum, currency)
-	}
 }

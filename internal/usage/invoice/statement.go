@@ -2,6 +2,8 @@ package invoice
 
 import (
 	"cmp"
+	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -90,14 +92,21 @@ type Unpriced struct {
 }
 
 // Table returns the lines, each followed by its trace. Only lines have an amount, so that column adds up.
-func (s *Statement) Table() report.Table { return s.table(false) }
+func (s *Statement) Table() report.Table { return slices.Collect(s.rows(false)) }
+
+// WriteCSV writes Table as CSV, without holding it in memory.
+func (s *Statement) WriteCSV(w io.Writer) error { return report.WriteCSV(w, s.rows(false)) }
 
 // TableWithTotals is Table with a row for each invoice's total.
-func (s *Statement) TableWithTotals() report.Table { return s.table(true) }
+func (s *Statement) TableWithTotals() report.Table { return slices.Collect(s.rows(true)) }
+
+func (s *Statement) rows(totals bool) iter.Seq[[]string] {
+	return func(yield func([]string) bool) { s.table(totals, yield) }
+}
 
 // table has the columns number and late only if some row needs them. Without totals it is an export, which also has
 // the due date and the details, and a column for units if some line names one. With totals, a unit replaces its measure.
-func (s *Statement) table(totals bool) report.Table {
+func (s *Statement) table(totals bool, yield func([]string) bool) {
 	all := map[string]string{}
 	anyLate, anyUnit := false, false
 	for _, in := range s.Invoices {
@@ -109,7 +118,7 @@ func (s *Statement) table(totals bool) report.Table {
 	if len(s.Invoices) == 0 {
 		dimensions = slices.Sorted(slices.Values(s.PayerColumns))
 	}
-	var t report.Table
+	stopped := false
 	var extra extraColumns
 	if !totals {
 		extra = extraColumnsOf(s.Invoices)
@@ -126,11 +135,14 @@ func (s *Statement) table(totals bool) report.Table {
 		if anyUnit && !totals {
 			cells = append(cells, unit)
 		}
-		t = append(t, append(cells, extraCells...))
+		stopped = stopped || !yield(append(cells, extraCells...))
 	}
 	row(dimensions, "number", "late", "unit", "name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency")
 	text := func(n int64) string { return strconv.FormatInt(n, 10) }
 	for _, in := range s.Invoices {
+		if stopped {
+			return
+		}
 		extraCells = extra.cells(&in)
 		var payer []string
 		for _, name := range dimensions {
@@ -155,7 +167,6 @@ func (s *Statement) table(totals bool) report.Table {
 			row(payer, in.Number, "", "", "total", "", "", "", "", "", "", "", in.Total, in.Currency)
 		}
 	}
-	return t
 }
 
 func moment(t time.Time) string {

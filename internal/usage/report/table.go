@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
+	"io"
+	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -26,19 +29,30 @@ func isFigure(header []string, column int) bool {
 // CSV returns the table with an apostrophe before anything that a spreadsheet would run.
 func (t Table) CSV() []byte {
 	var b bytes.Buffer
-	w := csv.NewWriter(&b)
-	for _, row := range t {
-		cells := make([]string, len(row))
+	_ = WriteCSV(&b, slices.Values(t)) // a buffer takes everything
+	return b.Bytes()
+}
+
+// WriteCSV is Table.CSV for rows that are made one at a time. The first is the header.
+func WriteCSV(to io.Writer, rows iter.Seq[[]string]) error {
+	w := csv.NewWriter(to)
+	var header, cells []string
+	for row := range rows {
+		if header == nil {
+			header = row
+		}
+		cells = append(cells[:0], row...)
 		for i, cell := range row {
-			cells[i] = cell
-			if strings.ContainsAny(cell, "-=+@＝＋－＠") && !(isFigure(t[0], i) && negative.MatchString(cell)) {
+			if strings.ContainsAny(cell, "-=+@＝＋－＠") && !(isFigure(header, i) && negative.MatchString(cell)) {
 				cells[i] = formula.ReplaceAllString(cell, "$1'$2")
 			}
 		}
-		_ = w.Write(cells) // a buffer takes everything
+		if err := w.Write(cells); err != nil {
+			return err
+		}
 	}
 	w.Flush()
-	return b.Bytes()
+	return w.Error()
 }
 
 // Text returns the table in columns, for a terminal.

@@ -23,6 +23,7 @@ func TestDatabases(t *testing.T) {
 		"second fleet":        secondFleet,
 		"restore in sections": restoreInSections,
 		"views":               viewsSumOverPlans,
+		"lookup":              lookupByIndex,
 		"older dump":          olderDump,
 		"unfinished import":   unfinishedImport,
 		"script":              script,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -27,6 +28,9 @@ const (
 			FROM %s WHERE %s GROUP BY 1, 2, 3, 4
 		) AS s (period_id, payer_id, route, policy, requests, refused, errors, units, bytes_in, bytes_out, seconds)
 		LEFT JOIN weir_usage_payers USING (payer_id) GROUP BY 1, 2, 3, 4 LIMIT %d`
+
+	// maxLookups is the most values of a dimension that are looked up in the index. For more, the server reads all payers anyway.
+	maxLookups = 32
 )
 
 // index returns the periods of the days that overlap a range, and their IDs.
@@ -190,7 +194,20 @@ func newSelection(q usage.Query, periods map[int64]time.Time, payers string) sel
 		table, where = "weir_usage_sums", where+" AND policy = ''"
 	}
 	where += " AND " + payers
-	withDimension := " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE " + payers + " AND coalesce(dimensions->>"
+	withDimension := func(name string, wanted ...string) string {
+		matches := "coalesce(dimensions->>" + arg(name) + ", '') IN (SELECT json_array_elements_text(" + arg(string(encodeJSON(wanted))) + "::json))"
+		// A payer doesn't store an empty value, so the index can't find that.
+		if len(wanted) > 0 && len(wanted) <= maxLookups && !slices.Contains(wanted, "") {
+			var objects []string
+			for _, value := range wanted {
+				objects = append(objects, arg(string(encodeJSON(map[string]string{name: value})))+"::jsonb")
+			}
+			// The index answers the second condition. Without the index, the first is faster, and IS TRUE makes it a filter
+			// instead of a join, so that it runs first.
+			matches = "(" + matches + ") IS TRUE AND dimensions @> ANY (ARRAY[" + strings.Join(objects, ", ") + "])"
+		}
+		return " AND payer_id IN (SELECT payer_id FROM weir_usage_payers WHERE " + payers + " AND " + matches + ")"
+	}
 	for name, value := range q.Where {
 		switch {
 		case !utf8.ValidString(value) || strings.ContainsRune(value, 0): // PostgreSQL refuses such text, so no row has it
@@ -198,13 +215,11 @@ func newSelection(q usage.Query, periods map[int64]time.Time, payers string) sel
 		case name == usage.ByRoute || name == usage.ByPolicy:
 			where += " AND " + name + " = " + arg(value)
 		default:
-			where += withDimension + arg(name) + ", '') = " + arg(value) + ")"
+			where += withDimension(name, value)
 		}
 	}
 	for name, wanted := range q.Among {
-		list := encodeJSON(wanted)
-		where += withDimension + arg(name) +
-			", '') IN (SELECT json_array_elements_text(" + arg(string(list)) + "::json)))"
+		where += withDimension(name, wanted...)
 	}
 	return selection{groups: strings.Join(groups, ", "), dimensions: dimensions, table: table, where: where, args: args}
 }

@@ -87,7 +87,7 @@ func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
 			"so a billing account's name can be garbled or block all usage writes: "+
 			"move the tables to a database created with ENCODING 'UTF8'", layout.Encoding))
 	}
-	if c := all[choice.Schema]; slices.ContainsFunc(steps, c.awaitsOwner) {
+	if c := all[choice.Schema]; slices.ContainsFunc(steps, func(s step) bool { return s.onlyViews && c.awaitsOwner(s) }) {
 		choice.Warnings = append(choice.Warnings, "the SQL usage views are outdated and show a separate row for each of a customer's "+
 			"plans: ask the views' owner to run "+c.command())
 	}
@@ -194,7 +194,7 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 
 // awaitsOwner reports whether a step is left out because the gateway neither needs it nor has the right to run it.
 func (c *contents) awaitsOwner(s step) bool {
-	return s.onlyViews && !c.has(s) && c.Version > 0 && !c.tables[versionsTable].Owned
+	return (s.onlyViews || s.onlyIndex) && !c.has(s) && c.Version > 0 && !c.tables[versionsTable].Owned
 }
 
 // due returns what is left to do of a step.

@@ -47,7 +47,9 @@ type step struct {
 	statements []string
 	tables     map[string]int // that it needs, with the number of their unique keys
 	columns    []column       // that it adds to earlier tables
-	onlyViews  bool           // Gateways work without it, so it can wait for the tables' owner.
+
+	// Gateways work without such a step, so it can wait for the tables' owner.
+	onlyViews, onlyIndex bool
 }
 
 // column is one that an addition adds. pg_restore --clean of an older dump takes it away, and leaves the addition on record.
@@ -81,6 +83,7 @@ func readSteps(dir string) (all []step) {
 			s.columns = append(s.columns, column{table: m[1], name: m[2], definition: m[3]})
 		}
 		s.onlyViews = strings.Contains(code, "REPLACE VIEW") && !strings.Contains(code, "TABLE")
+		s.onlyIndex = strings.Contains(code, "CREATE INDEX") && !strings.Contains(code, "TABLE")
 		if dir == "migrations" {
 			s.version = i + 1
 			s.record(versionsTable, "version integer", fmt.Sprint(s.version), text)

@@ -28,6 +28,7 @@ func TestOpenAPI(t *testing.T) {
 			t.Errorf("the document lacks %s", line)
 		}
 		if method == "GET" && !strings.Contains(path, "{") {
+			path = strings.Replace(path, "/profiles/cpu", "/profiles/cpu?seconds=1", 1)
 			if resp, body := w.Call(method, path, "", "Authorization: "+token); resp.StatusCode != 200 {
 				t.Errorf("%s: %d %s", line, resp.StatusCode, body)
 			}

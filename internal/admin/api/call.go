@@ -111,6 +111,7 @@ func (c *Call) send(media string, body []byte) {
 // respond sends a handler's response, unless the call has been answered.
 func (c *Call) respond(response any) {
 	statement, isStatement := response.(*invoice.Statement)
+	profile, isProfile := response.(Profile)
 	switch text, isText := response.(Text); {
 	case c.answered:
 	case c.spec.previews && c.Write.DryRun:
@@ -119,6 +120,8 @@ func (c *Call) respond(response any) {
 		c.w.WriteHeader(c.status)
 	case isText:
 		c.send(mediaText, []byte(text))
+	case isProfile:
+		c.send(mediaProfile, profile)
 	case isStatement && len(statement.Invoices) > maxBuffered:
 		streamStatement(c.w, statement)
 	default:

@@ -161,6 +161,8 @@ func responses(s *Spec, types schemas) object {
 	case reflect.TypeFor[None]():
 	case reflect.TypeFor[Text]():
 		content["text/plain"] = text
+	case reflect.TypeFor[Profile]():
+		content[mediaProfile] = object{}
 	default:
 		body := s.response
 		if body.Kind() == reflect.Pointer { // a success is never nil

@@ -78,6 +78,8 @@ func TestRolesOfEndpoints(t *testing.T) {
 		{"PUT /api/v1/planned-events/plan", "{}", asJSON, 401, 403},
 		{"DELETE /api/v1/planned-events/plan", "", "", 401, 403},
 		{"POST /api/v1/analytics/step", "", "", 401, 403},
+		{"GET /api/v1/profiles/cpu?seconds=1", "", "", 401, 403},
+		{"GET /api/v1/profiles/heap", "", "", 401, 403},
 		{"GET /whoami", "", "", 401, 200},
 		{"GET /api/v1/whoami", "", "", 401, 200},
 		{"GET /api/v1/config/sources", "", "", 401, 200},

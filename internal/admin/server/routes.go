@@ -21,6 +21,8 @@ func (s *Server) ownRoutes() []api.Route {
 		api.Show(api.GetOpenAPI, func() api.Document { return api.OpenAPI(s.routes, s.settings.Load().version) }),
 		api.Handle(api.WhoAmI, whoAmI),
 		api.Handle(api.ShortWhoAmI, whoAmI),
+		api.Handle(api.GetCPUProfile, cpuProfile),
+		api.Handle(api.GetHeapProfile, heapProfile),
 	}
 }
 

@@ -55,6 +55,7 @@ var owners = map[string][]string{
 	"github.com/miekg/dns":                {"tls/dns01"},
 	"github.com/pires/go-proxyproto":      {"tls"},
 	"github.com/prometheus/client_golang": {"internal/telemetry"},
+	"github.com/prometheus/client_model":  {"internal/telemetry"},
 	"github.com/quic-go":                  {"internal/net/h3"},
 	"github.com/redis/go-redis/v9":        {"limiter/strict"},
 	"github.com/spf13/cobra":              {"internal/cli"},

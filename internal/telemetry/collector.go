@@ -3,11 +3,7 @@ package telemetry
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"weir/balancer"
 	"weir/shaping"
@@ -22,31 +18,13 @@ type collector struct {
 // NewHub returns a hub that also exports Go runtime (go_) and process (process_) metrics.
 func NewHub() *Hub {
 	h := new(Hub)
-	h.registry = newRegistry(collector{hub: h})
-	h.withoutNames = newRegistry(collector{hub: h, hashed: true})
+	h.registry = newGatherer(collector{hub: h})
+	h.withoutNames = newGatherer(collector{hub: h, hashed: true})
 	return h
 }
 
-func newRegistry(c collector) *prometheus.Registry {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(
-		c,
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
-	return registry
-}
-
-// Describe is part of prometheus.Collector.
-func (c collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range descs {
-		ch <- d
-	}
-}
-
-// Collect is part of prometheus.Collector. It takes no lock while it sends.
-func (c collector) Collect(ch chan<- prometheus.Metric) {
-	s := sink{ch}
+// collect sends all readings to s.
+func (c collector) collect(s sink) {
 	s.cells(c.hub)
 	src := c.hub.sources.Load()
 	if src == nil {
@@ -101,7 +79,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // memory sends the two gauges of a budget. The source may be nil.
-func (s sink) memory(source func() (used, limit int64), usedGauge, limitGauge *prometheus.Desc) {
+func (s sink) memory(source func() (used, limit int64), usedGauge, limitGauge *metric) {
 	if source == nil {
 		return
 	}
@@ -132,8 +110,7 @@ func collectOptional[T any](s sink, source func() (T, bool), send func(T)) {
 // reportPanic, when deferred, turns a source's panic into a scrape error. The other metrics are still sent.
 func (s sink) reportPanic(source any) {
 	if p := recover(); p != nil {
-		err := fmt.Errorf("source %T panicked: %v", source, p)
-		s.send(prometheus.NewInvalidDesc(err), nil, err)
+		s.errs = append(s.errs, fmt.Errorf("source %T panicked: %v", source, p))
 	}
 }
 
@@ -301,14 +278,13 @@ func (s sink) store(st StoreStats) {
 	s.counter(redisCalls, st.Failed, "failed")
 	s.counter(redisDropped, st.Dropped)
 	s.counter(redisLosses, st.Losses)
-	buckets, n := make(map[float64]uint64, len(st.Bounds)), uint64(0)
-	for i, b := range st.Bounds {
-		n += st.Latency[i]
-		buckets[b.Seconds()] = n
+	r := reading{seconds: st.LatencySum.Seconds(), bounds: inSeconds(st.Bounds)}
+	for _, n := range st.Latency[:len(st.Bounds)] {
+		r.count += n
+		r.upTo = append(r.upTo, r.count)
 	}
-	n += st.Latency[len(st.Bounds)]
-	m, err := prometheus.NewConstHistogram(redisDuration, n, st.LatencySum.Seconds(), buckets)
-	s.send(redisDuration, m, err)
+	r.count += st.Latency[len(st.Bounds)]
+	s.buckets(redisDuration, r)
 }
 
 func (s sink) cache(c CacheStats) {
@@ -450,44 +426,6 @@ func (s sink) pacingOverrides(all []OverrideStats) {
 		s.counter(overrideBytes, o.Bytes, o.Rule, o.Direction, o.Name)
 		s.gauge(overrideFlows, float64(o.BusyFlows), o.Rule, o.Direction, o.Name)
 	}
-}
-
-// sink turns readings into metrics and sends them.
-type sink struct{ ch chan<- prometheus.Metric }
-
-func (s sink) send(d *prometheus.Desc, m prometheus.Metric, err error) {
-	if err != nil {
-		m = prometheus.NewInvalidMetric(d, err)
-	}
-	s.ch <- m
-}
-
-func (s sink) counter(d *prometheus.Desc, n uint64, labels ...string) {
-	m, err := prometheus.NewConstMetric(d, prometheus.CounterValue, float64(n), clean(labels)...)
-	s.send(d, m, err)
-}
-
-func (s sink) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, v, clean(labels)...)
-	s.send(d, m, err)
-}
-
-// histogram sends h and reports whether there was anything to send.
-func (s sink) histogram(d *prometheus.Desc, h *histogram, labels ...string) bool {
-	r, ok := h.read()
-	if ok {
-		m, err := prometheus.NewConstHistogram(d, r.count, r.seconds, r.upTo, clean(labels)...)
-		s.send(d, m, err)
-	}
-	return ok
-}
-
-// clean makes labels valid UTF-8, which Prometheus insists on.
-func clean(labels []string) []string {
-	for i, l := range labels {
-		labels[i] = strings.ToValidUTF8(l, "\uFFFD")
-	}
-	return labels
 }
 
 func oneIf(b bool) float64 {

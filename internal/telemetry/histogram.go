@@ -33,17 +33,31 @@ func (h *histogram) observe(d time.Duration) {
 type reading struct {
 	count   uint64
 	seconds float64
-	upTo    map[float64]uint64
+	bounds  []float64 // upper bounds in seconds, ascending
+	upTo    []uint64  // count for each of bounds
+}
+
+var boundsInSeconds = inSeconds(bounds[:])
+
+func inSeconds(durations []time.Duration) (seconds []float64) {
+	for _, d := range durations {
+		seconds = append(seconds, d.Seconds())
+	}
+	return seconds
 }
 
 // read returns what h holds; ok is false if it is empty.
 func (h *histogram) read() (r reading, ok bool) {
-	r.upTo = make(map[float64]uint64, len(bounds))
 	counts := h.counts.Read()
-	for _, b := range bounds {
-		r.upTo[b.Seconds()] = uint64(counts.UpTo(b))
+	if len(counts) == 0 {
+		return r, false
+	}
+	r.bounds = boundsInSeconds
+	r.upTo = make([]uint64, len(bounds))
+	for i, b := range bounds {
+		r.upTo[i] = uint64(counts.UpTo(b))
 	}
 	r.count = uint64(counts.Total())
 	r.seconds = float64(h.micros.Load()) / 1e6
-	return r, r.count > 0
+	return r, true
 }

@@ -62,8 +62,8 @@ func TestHistogramEqualsThePlainSearch(t *testing.T) {
 		r, ok := h.read()
 		for i, b := range bounds {
 			sum += want[i]
-			if r.upTo[b.Seconds()] != sum {
-				t.Fatalf("up to %v: %d, want %d", b, r.upTo[b.Seconds()], sum)
+			if r.upTo[i] != sum {
+				t.Fatalf("up to %v: %d, want %d", b, r.upTo[i], sum)
 			}
 		}
 		if !ok || r.count != sum+want[len(bounds)] || math.Abs(r.seconds-float64(micros)/1e6) > 1e-9 {
@@ -80,7 +80,7 @@ func TestHistogramLosesNothingUnderConcurrency(t *testing.T) {
 			for i := range 10_000 {
 				h.observe(time.Duration(i) * time.Microsecond)
 				if i%1000 == 0 {
-					if r, ok := h.read(); ok && r.upTo[60] > r.count {
+					if r, ok := h.read(); ok && r.upTo[len(bounds)-1] > r.count {
 						t.Error("a scrape contradicts itself")
 					}
 				}

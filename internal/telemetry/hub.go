@@ -29,8 +29,8 @@ type Hub struct {
 	unmirrored   Counter
 	tenants      tenantNames
 	sources      atomic.Pointer[Sources]
-	registry     *prometheus.Registry
-	withoutNames *prometheus.Registry // the same metrics, with hashes for tenants
+	registry     prometheus.Gatherer
+	withoutNames prometheus.Gatherer // the same metrics, with hashes for tenants
 }
 
 type policyKey struct{ name, mode string }

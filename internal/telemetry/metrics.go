@@ -1,16 +1,5 @@
 package telemetry
 
-import "github.com/prometheus/client_golang/prometheus"
-
-// descs lists every metric made by desc, for Describe.
-var descs []*prometheus.Desc
-
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	d := prometheus.NewDesc("weir_"+name, help, labels, nil)
-	descs = append(descs, d)
-	return d
-}
-
 // docs/metrics.md is generated from these: go test ./internal/telemetry -run TestReference -update.
 var (
 	httpRequests   = desc("http_requests_total", "Finished requests, by status class. An HTTP request whose client left before the response counts as 499.", "route", "method", "code")

@@ -18,8 +18,8 @@ func TestOnlyTrafficCreatesErrorSeries(t *testing.T) {
 		"weir_upstream_requests_total": 3, // 2xx, 5xx and none
 		"weir_grpc_responses_total":    0,
 	} {
-		if got := testutil.CollectAndCount(collector{hub: h}, name); got != want {
-			t.Errorf("%s has %d series, want %d", name, got, want)
+		if got, err := testutil.GatherAndCount(h.registry, name); got != want || err != nil {
+			t.Errorf("%s has %d series and the error %v, want %d series", name, got, err, want)
 		}
 	}
 }

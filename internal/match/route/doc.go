@@ -24,8 +24,10 @@
 // their literal prefix: "~^/users/[0-9]+$" under /users. The lowest-numbered match wins, and rules or subtrees that cannot beat the
 // best so far are skipped.
 //
-// A lookup costs one map access per label and segment. Rules that share host and path are tried one by one. So are regular
-// expressions without a literal first segment, at about 0.2 to 1 µs each.
+// If rules require many different values of one header or query parameter, each value has such groups of its own.
+//
+// A lookup costs one map access per label, segment and such field. Other rules that share host and path are tried one by one. So
+// are regular expressions without a literal first segment, at about 0.2 to 1 µs each.
 //
 // # What this package does not do
 //

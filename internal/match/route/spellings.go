@@ -34,14 +34,14 @@ type Lookalike struct {
 // Spellings returns the spellings of those rules of t that count, or nil if none does.
 func (t *Table) Spellings(counts func(rule int) bool) *Spellings {
 	s := &Spellings{table: t, blind: map[int]blindRegex{}, first: none}
-	s.loose = Table{exact: map[string]*node{}, wildcards: map[string]*node{}}
+	values := valuesOf(t.rules)
 	for n := range t.rules {
 		r := &t.rules[n]
 		if !counts(n) {
 			continue
 		}
-		loose := rule{hosts: r.hosts, path: r.path.loosened()}
-		s.loose.insert(int32(n), &loose)
+		loose := rule{hosts: r.hosts, path: r.path.loosened(), headers: r.headers, query: r.query}
+		s.loose.add(int32(n), &loose, values)
 		s.first = min(s.first, n)
 		s.odd = s.odd || r.path.re != nil || r.when != nil || !slices.Equal(loose.path.segments, r.path.segments)
 		if r.path.re != nil {
@@ -135,7 +135,7 @@ type inquiry struct {
 func (q *inquiry) read(path string) {
 	var room [8]int32
 	*q.buf = appendBare((*q.buf)[:0], path, true)
-	for _, number := range q.loose.all(room[:0], q.head.Host(), view(*q.buf)) {
+	for _, number := range q.loose.all(room[:0], q.head, view(*q.buf)) {
 		n := int(number)
 		isKnown := slices.ContainsFunc(q.found, func(l Lookalike) bool { return l.Rule == n })
 		if isKnown || n == q.taken || n > q.taken && !q.fragile || !q.respell(n, path) {
@@ -207,9 +207,14 @@ func (p *pattern) appendSpelling(dst []byte, bare string, slash bool) []byte {
 
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// all appends, in order, the rules whose hosts and segments match a loose path.
-func (t *Table) all(dst []int32, host, path string) []int32 {
-	host, path = strings.TrimSuffix(host, "."), strings.TrimSuffix(path, "/")
+// all appends, in order, the rules whose hosts, segments and indexed fields match a request with a loose path.
+func (t *Table) all(dst []int32, h Head, loose string) []int32 {
+	for _, index := range t.indexes {
+		if candidates := index.candidates(h); candidates != nil {
+			dst = candidates.all(dst, h, loose)
+		}
+	}
+	host, path := strings.TrimSuffix(h.Host(), "."), strings.TrimSuffix(loose, "/")
 	dst = t.exact[host].all(dst, path)
 	for i := 1; i < len(host) && len(t.wildcards) > 0; i++ {
 		if host[i] == '.' {
@@ -217,6 +222,9 @@ func (t *Table) all(dst []int32, host, path string) []int32 {
 		}
 	}
 	dst = t.any.all(dst, path)
+	if len(dst) < 2 {
+		return dst
+	}
 	slices.Sort(dst)
 	return slices.Compact(dst)
 }

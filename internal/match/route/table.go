@@ -14,6 +14,8 @@ type Table struct {
 	exact     map[string]*node // by host
 	wildcards map[string]*node // by what follows "*."
 	any       *node            // rules without hosts
+	indexes   []*fieldIndex    // rules that are not in the trees above
+	isGrouped bool             // whether it has hosts or indexes
 }
 
 // A node of a tree of path segments. Lists ascend.
@@ -31,7 +33,7 @@ func Compile(rules []Rule) (*Table, error) {
 	if len(rules) >= math.MaxInt32 {
 		return nil, errors.New("too many rules")
 	}
-	t := &Table{rules: make([]rule, len(rules)), exact: map[string]*node{}, wildcards: map[string]*node{}}
+	t := &Table{rules: make([]rule, len(rules))}
 	var errs []error
 	for i := range rules {
 		c, err := compileRule(i, rules[i])
@@ -40,10 +42,13 @@ func Compile(rules []Rule) (*Table, error) {
 			continue
 		}
 		t.rules[i] = c
-		t.insert(int32(i), &t.rules[i])
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
+	}
+	values := valuesOf(t.rules)
+	for i := range t.rules {
+		t.add(int32(i), &t.rules[i], values)
 	}
 	return t, nil
 }
@@ -56,6 +61,10 @@ func (t *Table) insert(n int32, r *rule) {
 		t.any.insert(n, &r.path)
 	}
 	for _, h := range r.hosts {
+		if t.exact == nil {
+			t.exact, t.wildcards = map[string]*node{}, map[string]*node{}
+			t.isGrouped = true
+		}
 		group := t.exact
 		if h.wildcard {
 			group = t.wildcards
@@ -134,7 +143,10 @@ var folds = sync.Pool{New: func() any { return new([]byte) }}
 
 func (t *Table) match(h Head, path string) int {
 	s := search{table: t, head: h, path: path, best: none}
-	if len(t.exact)+len(t.wildcards) > 0 {
+	if t.isGrouped {
+		for _, index := range t.indexes {
+			s.indexed(index)
+		}
 		host := strings.TrimSuffix(h.Host(), ".")
 		s.group(t.exact[host])
 		for i := 1; i < len(host) && len(t.wildcards) > 0; i++ {

@@ -40,18 +40,6 @@ type condition struct {
 	name, value string
 }
 
-// exactFields returns the headers and parameters that r compares with one value.
-func (r *rule) exactFields() (all []field) {
-	for _, fields := range [][]field{r.headers, r.query} {
-		for _, f := range fields {
-			if f.exact && f.re == nil {
-				all = append(all, f)
-			}
-		}
-	}
-	return all
-}
-
 // ownConditions returns where r is filed: under each of its hosts, with its first exact field. A When may fail, so a rule
 // with one shadows nothing.
 func (r *rule) ownConditions() (all []condition) {
@@ -59,8 +47,9 @@ func (r *rule) ownConditions() (all []condition) {
 		return nil
 	}
 	var c condition
-	if exact := r.exactFields(); len(exact) > 0 {
-		c.name, c.value = exact[0].name, exact[0].value
+	for field, value := range r.requiredValues {
+		c.name, c.value = field.name, value
+		break
 	}
 	if len(r.hosts) == 0 {
 		return []condition{c}
@@ -81,11 +70,11 @@ func (r *rule) impliedConditions() (all []condition) {
 			hosts = append(hosts, host{name: parent, wildcard: true})
 		}
 	}
-	fields := append(r.exactFields(), field{})
 	for _, h := range hosts {
-		for _, f := range fields {
-			all = append(all, condition{host: h, name: f.name, value: f.value})
+		for field, value := range r.requiredValues {
+			all = append(all, condition{host: h, name: field.name, value: value})
 		}
+		all = append(all, condition{host: h})
 	}
 	return all
 }

@@ -58,6 +58,14 @@ func (p *Pool) probe(ctx context.Context, e *Endpoint) {
 	}
 }
 
+// untilNextProbe returns a random 70 to 90 % of the interval. The wait ends at a multiple of 1 % of the interval, so that the probes
+// of many endpoints run in small batches. Waking the process for each one would cost about as much as the probe.
+func untilNextProbe(interval time.Duration, now mono.Time) time.Duration {
+	grid := max(interval/100, 1)
+	wait := time.Duration((0.71 + 0.19*rand.Float64()) * float64(interval))
+	return wait - time.Duration(now.Add(wait))%grid
+}
+
 func hurried(interval time.Duration) time.Duration {
 	return max(interval/hurryFraction, time.Millisecond)
 }
@@ -102,7 +110,7 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		p.recoverLocked(e, now)
 	}
 	inDoubt := !e.unhealthy && e.dipped || e.unhealthy && (e.good > 0 || now.Sub(e.downSince) < hurryPeriod*c.Interval)
-	next := time.Duration((0.7 + 0.2*rand.Float64()) * float64(c.Interval))
+	next := untilNextProbe(c.Interval, now)
 	if inDoubt {
 		next = hurried(c.Interval)
 	}

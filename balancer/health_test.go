@@ -370,3 +370,19 @@ func TestAnOvertakenProbeSaysNothing(t *testing.T) {
 		t.Error("the first probe does not decide")
 	}
 }
+
+func TestProbesComeInBatchesWithinTheJitter(t *testing.T) {
+	const interval = 2 * time.Second
+	wakeUps := map[mono.Time]bool{}
+	for endpoint := range 1000 {
+		now := mono.Time(time.Hour).Add(time.Duration(endpoint) * 997 * time.Microsecond)
+		wait := untilNextProbe(interval, now)
+		if wait < interval*70/100 || wait > interval*90/100 {
+			t.Fatalf("the next probe comes after %v, want 70 to 90 %% of %v", wait, interval)
+		}
+		wakeUps[now.Add(wait)] = true
+	}
+	if n := len(wakeUps); n < 50 || n > 75 {
+		t.Errorf("a second's probes come at %d different times, want 50 to 75", n)
+	}
+}

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -38,6 +39,11 @@ func endpoint(t *testing.T, h http.HandlerFunc) (address string) {
 
 func run(t *testing.T, protocol, address, active string) error {
 	t.Helper()
+	return compile(t, protocol, address, active).Run(t.Context(), "name.test:1", address)
+}
+
+func compile(t *testing.T, protocol, address, active string) *Check {
+	t.Helper()
 	pool := &parse(t, fmt.Sprintf("pools: [{name: api, protocol: %s, endpoints: [{address: '%s'}], health: {active: {%s}}}]", protocol, address, active)).Pools[0]
 	dial, err := upstream.NewDial(pool, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -47,7 +53,7 @@ func run(t *testing.T, protocol, address, active string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c.Run(t.Context(), "name.test:1", address)
+	return c
 }
 
 // TestProbeConnection checks that a probe speaks the pool's protocol, and asks for the endpoint's name by default.
@@ -192,5 +198,90 @@ func TestPlainProbeOnAnotherPort(t *testing.T) {
 	management.Close()
 	if err := run(t, "h2c", "127.0.0.1:1", active); err == nil || strings.Contains(err.Error(), advice) {
 		t.Errorf("at a closed port: %v, want an error without advice", err)
+	}
+}
+
+// rawEndpoint answers one request with fixed bytes. It keeps the connection open until the probe closes it, and then sends the
+// request on the channel.
+func rawEndpoint(t *testing.T, response string) (address string, request <-chan string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	got := make(chan string, 1)
+	go func() {
+		if c, err := l.Accept(); err == nil {
+			defer c.Close()
+			io.WriteString(c, response)
+			b, _ := io.ReadAll(c)
+			got <- string(b)
+		}
+	}()
+	return l.Addr().String(), got
+}
+
+func TestProbeOnTheWire(t *testing.T) {
+	const want = "GET /up/%C3%A9?full=1 HTTP/1.1\r\nHost: name.test:1\r\nUser-Agent: weir-health\r\nConnection: close\r\n\r\n"
+	for response, wantErr := range map[string]string{
+		"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok":                             "<nil>",
+		"HTTP/1.0 500 Oops\n\n":                                                      "status 500",
+		"SSH-2.0\r\n":                                                                `malformed HTTP response "SSH-2.0"`,
+		"HTTP/1.1 200\r\nContent-Length: 0\r\n\r\n":                                  "<nil>",
+		"HTTP/1.1 200 OK\nContent-Length: 0\n\n":                                     "<nil>",
+		"HTTP/1.1 200 OK\r\nX: a\r\n b\r\nContent-Length: 0\r\n\r\n":                 "<nil>",
+		"HTTP/1.1 200 OK\r\nX : a\r\nContent-Length: 0\r\n\r\n":                      "<nil>",
+		"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nContent-Length: 0\r\n\r\n":          "<nil>",
+		"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n":            "<nil>",
+		"HTTP/1.1 503 Busy\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n": "status 503",
+	} {
+		address, request := rawEndpoint(t, response)
+		if err := run(t, "http1", address, "path: '/up/%C3%A9?full=1'"); fmt.Sprint(err) != wantErr {
+			t.Errorf("%q: %v, want %s", response, err, wantErr)
+		}
+		if got := <-request; got != want {
+			t.Errorf("the endpoint got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestProbeEndsWithItsContext(t *testing.T) {
+	for _, protocol := range []string{"http1", "h2c"} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		left := make(chan struct{})
+		address := endpoint(t, func(_ http.ResponseWriter, r *http.Request) {
+			cancel(context.DeadlineExceeded)
+			<-r.Context().Done()
+			close(left)
+		})
+		if err := compile(t, protocol, address, "path: /up").Run(ctx, "name.test:1", address); err != context.DeadlineExceeded {
+			t.Errorf("%s: %v, want %v", protocol, err, context.DeadlineExceeded)
+		}
+		<-left
+	}
+}
+
+func TestEachProbeClosesItsConnection(t *testing.T) {
+	for _, protocol := range []string{"http1", "h2c"} {
+		closed := make(chan struct{}, 1)
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		s.Config.Protocols = new(http.Protocols)
+		s.Config.Protocols.SetHTTP1(true)
+		s.Config.Protocols.SetUnencryptedHTTP2(true)
+		s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				closed <- struct{}{}
+			}
+		}
+		s.Start()
+		t.Cleanup(s.Close)
+		address := s.Listener.Addr().String()
+		check := compile(t, protocol, address, "path: /up")
+		for range 2 {
+			if err := check.Run(t.Context(), address, address); err != nil {
+				t.Fatalf("%s: %v", protocol, err)
+			}
+			<-closed
+		}
 	}
 }

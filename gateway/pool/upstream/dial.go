@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"syscall"
 	"time"
@@ -33,6 +32,8 @@ type Dial struct {
 	protocol    string            // as configured
 	http2       bool              // endpoints may speak HTTP/2
 	identity    string            // connections made under another identity are not reused
+
+	tcpKeepAlive time.Duration // as net.Dialer.KeepAlive
 }
 
 // NewDial compiles a pool's connection settings, and loads its TLS files.
@@ -111,7 +112,7 @@ func (d *Dial) startClock(request connector) (ctx context.Context, stop func()) 
 
 // connect opens a connection, and reports whether ALPN chose HTTP/2. A non-nil offer replaces the pool's ALPN protocols.
 func (d *Dial) connect(ctx context.Context, name, address string, offer []string) (nc net.Conn, http2 bool, err error) {
-	nc, err = dialEndpoint(ctx, address)
+	nc, err = d.dialEndpoint(ctx, address)
 	if err != nil && ctx.Err() != nil {
 		return nil, false, fmt.Errorf("dial %s: %w", address, context.Cause(ctx))
 	}
@@ -182,39 +183,15 @@ func (d *Dial) Plain() *Dial {
 	return &plain
 }
 
-// Transport returns a transport for health probes, and the base URL of its requests. Each request gets a new connection.
-func (d *Dial) Transport(name, address string) (t *http.Transport, base string) {
-	name = socket.Authority(name)
-	t = &http.Transport{
-		DisableKeepAlives: true, DisableCompression: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialEndpoint(ctx, address)
-		},
-	}
-	if d.protocol == "h2c" {
-		t.Protocols = new(http.Protocols)
-		t.Protocols.SetUnencryptedHTTP2(true)
-	}
-	if d.tls == nil {
-		return t, "http://" + name
-	}
-	t.TLSClientConfig = outbound.ForHost(d.tls, name)
-	t.ForceAttemptHTTP2 = d.http2
-	if !d.http2 {
-		t.TLSNextProto = map[string]func(string, *cryptotls.Conn) http.RoundTripper{}
-	}
-	return t, "https://" + name
-}
-
 // backlogRetry is the pause before another attempt to connect to a Unix socket whose backlog is full.
 const backlogRetry = 5 * time.Millisecond
 
 // dialEndpoint connects by TCP or to a Unix socket. TCP waits for room in the server's backlog, whereas a Unix socket
 // fails at once, so that case is retried until ctx ends.
-func dialEndpoint(ctx context.Context, address string) (net.Conn, error) {
+func (d *Dial) dialEndpoint(ctx context.Context, address string) (net.Conn, error) {
 	path, ok := socket.UnixPath(address)
 	if !ok {
-		return dialTCP(ctx, address)
+		return d.dialTCP(ctx, address)
 	}
 	for {
 		nc, err := new(net.Dialer).DialContext(ctx, "unix", path)
@@ -228,10 +205,10 @@ func dialEndpoint(ctx context.Context, address string) (net.Conn, error) {
 // a host that is back.
 const redialAfter = 2 * time.Second
 
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+func (d *Dial) dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	for {
 		began := time.Now()
-		nc, err := (&net.Dialer{Timeout: redialAfter}).DialContext(ctx, "tcp", address)
+		nc, err := (&net.Dialer{Timeout: redialAfter, KeepAlive: d.tcpKeepAlive}).DialContext(ctx, "tcp", address)
 		if err == nil || ctx.Err() != nil || time.Since(began) < redialAfter {
 			return nc, err
 		}

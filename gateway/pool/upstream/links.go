@@ -197,7 +197,7 @@ func (e *Endpoint) startLink(ctx context.Context, d *Dial, nc net.Conn) (link, e
 		Broken: l.inDoubt,
 	})
 	go func() {
-		if why, by := l.Serve(); why != h2.NoFlood {
+		if why, by := l.Serve(); why != h2.NoFlood && e.o.Floods != nil { // A probe reports its own failure.
 			if suppressed, ok := e.o.Floods.Allow(mono.Now()); ok {
 				e.o.Log.Warn("closed an HTTP/2 connection because the endpoint sent a flood of frames", "pool", e.o.Pool, "endpoint", e.o.Address, "frame", by.String(), "suppressed", suppressed)
 			}

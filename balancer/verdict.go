@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -126,4 +127,16 @@ func (p *PoolStats) IsDown() bool {
 		}
 	}
 	return drained == 0 || drained < len(p.Endpoints)
+}
+
+// IsWell reports whether the pool has endpoints, none of them is out or has a breaker that isn't closed, and no lookup is stale.
+// It is much cheaper than Stats.
+func (p *Pool) IsWell() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isTroubled := func(e *Endpoint) bool {
+		return e.unhealthy || e.ejected || e.breaker.State() != BreakerStateClosed || IsOut(e.verdictLocked("healthy"))
+	}
+	isStale := func(l LookupStats) bool { return l.Stale }
+	return len(p.members) > 0 && !slices.ContainsFunc(p.members, isTroubled) && !slices.ContainsFunc(p.lookups, isStale)
 }

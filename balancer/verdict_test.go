@@ -18,6 +18,9 @@ func TestEndpointWithoutProbesIsDownWhileItKeepsFailing(t *testing.T) {
 			if s.IsDown() != isDown || (s.Endpoints[0].Verdict == VerdictDown) != isDown {
 				t.Errorf("%s, at %v s: the endpoint is %s, and the pool is down: %v; want %v", name, at, s.Endpoints[0].Verdict, s.IsDown(), isDown)
 			}
+			if want := !isDown && s.Endpoints[0].BreakerState == "closed"; p.IsWell() != want {
+				t.Errorf("%s, at %v s: the pool is well: %v, want %v", name, at, !want, want)
+			}
 		}
 		respond(p, 1, Unreachable, 1)
 		expect(1, false)

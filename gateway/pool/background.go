@@ -94,6 +94,7 @@ func (r *Registry) send(p *Pool, b *Background) {
 	if miss != balancer.OK {
 		return
 	}
+	p.activity.mark()
 	defer func() { lease.Done(mono.Now()) }()
 	c, err := b.connect(lease.Endpoint().Value.(*endpoint).conns, begun)
 	if err != nil {

@@ -58,6 +58,7 @@ func (v *Visit) CountShed(now mono.Time) {
 		return
 	}
 	p.crowd.shed[load.Band(v.Request.Priority)].Add(1)
+	p.activity.mark()
 	if v.hasTenants() {
 		p.crowd.refused.Count(p.tenants.Class(v.Request), now, v.tenantName)
 	}

@@ -46,13 +46,20 @@ func (d *demandState) noteBody(body time.Duration) {
 }
 
 // measureDemand takes a sample, if one is due.
-func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
+func (p *Pool) measureDemand(history *predict.Memory, isAwake bool, now mono.Time) {
 	d := &p.demand
 	s := demand.Sample{Took: now.Sub(d.at)}
 	if d.at != 0 && s.Took < demand.Every*9/10 { // The ticks are not exact.
 		return
 	}
-	refused, waiting := p.countRefused(), p.gate.Stats().Waiting
+	if !isAwake {
+		d.addEmpty(history, p.Name, s)
+		d.at = now
+		return
+	}
+	gate := p.gate.Stats()
+	refused, waiting := p.countRefused(&gate), gate.Waiting
+	held := int64(gate.InFlight+waiting) + p.tunnels.Load() + p.readers.Load()
 	unsentSum := d.unsent.Load()
 	// Attempts plus this offset are the requests that have wanted a permit.
 	offset := float64(waiting) + float64(refused+unsentSum) - float64(p.retries.Value()) - float64(d.polls.Load())
@@ -70,6 +77,7 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 		s.Responses += float64(waits.Count())
 		s.Failures += float64(next.failures - last.failures)
 		s.Held += mean * time.Duration(waits.Count())
+		held += e.InFlight + e.Tunnels
 		s.InFlight += float64(next.inFlight)
 		s.Growth += float64(next.inFlight - last.inFlight)
 	}
@@ -82,11 +90,20 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 	d.refused = refused
 	d.unsentSum = unsentSum
 	d.endpoints = counts
+	p.activity.noteSample(held == 0 && p.fleet == nil, now) // Other gateways' requests fill a pool with shared permits.
+}
+
+// addEmpty takes the sample of an idle pool.
+func (d *demandState) addEmpty(history *predict.Memory, pool string, s demand.Sample) {
+	d.peaks.Note(history, pool, d.meter.Add(s))
+	if d.permits.Load() != 0 {
+		d.permits.Store(math.Float64bits(d.meter.Permits()))
+	}
 }
 
 // countRefused returns the requests that were shed or refused by the queue so far.
-func (p *Pool) countRefused() uint64 {
-	gate, refused := p.gate.Stats(), p.load.ShedCount()
+func (p *Pool) countRefused(gate *shaping.GateStats) uint64 {
+	refused := p.load.ShedCount()
 	for reason := range shaping.Refusal(shaping.Refusals) {
 		refused += gate.Of(reason)
 	}

@@ -19,6 +19,7 @@ const retestEvery = time.Second
 func (r *Registry) resolveAgain(ctx context.Context, s *state, host string) ([]netip.Addr, error) {
 	addresses, err := r.lookUpHost(ctx, host, s.resolved.Addresses(host))
 	s.resolved.Record(host, addresses, err)
+	s.noteResolved()
 	if p := s.activeVersion(); s.resolved.TestNew(ctx, p.names) {
 		r.applyFamilies(p)
 	}
@@ -27,7 +28,7 @@ func (r *Registry) resolveAgain(ctx context.Context, s *state, host string) ([]n
 
 // followFamilies retests the address families of a running pool until ctx ends.
 func (r *Registry) followFamilies(ctx context.Context, s *state) {
-	for backoff.Sleep(ctx, retestEvery) {
+	for s.awaitBothFamilies(ctx) && backoff.Sleep(ctx, retestEvery) {
 		p := s.activeVersion()
 		if len(p.names) == 0 || p.Paused().Refuses() {
 			continue
@@ -38,6 +39,26 @@ func (r *Registry) followFamilies(ctx context.Context, s *state) {
 			r.applyFamilies(p)
 		}
 	}
+}
+
+// noteResolved tells followFamilies that a host's addresses may have changed.
+func (s *state) noteResolved() {
+	select {
+	case s.hostResolved <- struct{}{}:
+	default:
+	}
+}
+
+// awaitBothFamilies waits until a host has IPv4 and IPv6 addresses. It reports false if ctx ends first.
+func (s *state) awaitBothFamilies(ctx context.Context) bool {
+	for !s.resolved.HasBothFamilies() {
+		select {
+		case <-s.hostResolved:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 func (r *Registry) applyFamilies(p *Pool) {

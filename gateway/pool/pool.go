@@ -69,6 +69,7 @@ type Pool struct {
 
 // state is the part of a pool that survives a reload.
 type state struct {
+	activity   activity
 	identity   string
 	balancer   *balancer.Pool
 	resolved   discovery.Hosts
@@ -96,6 +97,8 @@ type state struct {
 	pause          pause.State
 	pausedRequests atomic.Int64    // waiting for the pause to end
 	pauseBegun     chan<- struct{} // see Registry.PauseBegun
+
+	hostResolved chan struct{} // wakes followFamilies; has room for one
 
 	stop func() // ends probing and resolving, and waits for that; nil until Install
 

@@ -229,7 +229,7 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 	} else {
 		gate, _, tunnels := p.sized(len(p.Conf.Endpoints))
 		p.state = &state{identity: id, gate: shaping.NewGate(gate), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
-			endpoints: map[uint64]*endpoint{}, pauseBegun: r.pauseBegun}
+			endpoints: map[uint64]*endpoint{}, pauseBegun: r.pauseBegun, hostResolved: make(chan struct{}, 1)}
 		p.maxTunnels.Store(tunnels)
 		p.liveDial.Store(p.dial)
 		if p.Conf.Demo != nil {
@@ -272,6 +272,7 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 			o := upstream.Options{Pool: pool, Name: e.Name(), Address: e.Address(), Dial: &s.liveDial, Log: r.log, Floods: r.floods}
 			made := &endpoint{address: e.Address(), conns: upstream.NewEndpoint(o), metrics: r.hub.Endpoint(pool, e.Address())}
 			made.member = e
+			s.activity.mark()
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.endpoints[e.ID()] = made
@@ -279,6 +280,7 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 		},
 		Detach: func(e *balancer.Endpoint) {
 			r.departed.add(pool, e, mono.Now())
+			s.activity.mark()
 			var left []string
 			s.mu.Lock()
 			delete(s.endpoints, e.ID())
@@ -315,6 +317,9 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 	}
 	s.demos, s.watchers = nil, nil
 	old := r.current.Swap(s)
+	for _, p := range s.pools {
+		p.activity.mark()
+	}
 	r.noteRemovedPools(old, s, now)
 	return func() {
 		r.hub.RetainPools(names)
@@ -342,6 +347,7 @@ func (r *Registry) install(p *Pool, now mono.Time) error {
 	err := p.applyLocked(now)
 	p.applying.Unlock()
 	p.resolved.Retain(p.names)
+	p.noteResolved() // by the reload
 	if p.watcher != nil {
 		p.watcher.Start()
 	}
@@ -420,14 +426,24 @@ func (r *Registry) Tick(now mono.Time) {
 		if p.tuning != nil && p.fleet == nil {
 			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)
 		}
-		p.measureDemand(r.Peaks, now)
+		isAwake := p.activity.takeMark()
+		p.measureDemand(r.Peaks, isAwake, now)
 		p.crowd.tick(now)
-		p.mu.Lock()
-		for _, e := range p.endpoints {
-			e.conns.Expire(now)
+		if isAwake || now >= p.activity.expiresAt {
+			p.activity.expiresAt = p.expireConns(now)
 		}
-		p.mu.Unlock()
 	}
+}
+
+// expireConns closes the connections that have been idle for too long, and returns when to do so again if no request comes.
+func (s *state) expireConns(now mono.Time) mono.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := mono.Never
+	for _, e := range s.endpoints {
+		next = min(next, e.conns.Expire(now))
+	}
+	return next
 }
 
 // Close aborts background requests, ends all pools, and waits for their goroutines. It may be called again.

@@ -154,6 +154,16 @@ func (s *Set) Stats() []balancer.PoolStats {
 	return each(s, (*Pool).stats)
 }
 
+// Troubled is Stats without the pools that have nothing to report: see [balancer.Pool.IsWell].
+func (s *Set) Troubled() (stats []balancer.PoolStats) {
+	for _, p := range s.pools {
+		if !p.balancer.IsWell() || (p.watcher != nil && p.watcher.State().Stale) {
+			stats = append(stats, p.stats())
+		}
+	}
+	return stats
+}
+
 // GateStats returns the metrics of the pools' seats and queues.
 func (s *Set) GateStats() []telemetry.GateStats {
 	return each(s, func(p *Pool) telemetry.GateStats { return telemetry.GateStats{Pool: p.Name, GateStats: p.gate.Stats()} })

@@ -78,6 +78,7 @@ type Visit struct {
 // Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
 func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	v.Pool = p
+	p.activity.mark()
 	v.Request.Enter(request.StageBody, v.Begun)
 	if sheddable && p.sheds && !v.followsAdmittedCall() {
 		crowds := func() bool {
@@ -194,6 +195,7 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	} else {
 		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
 		miss := v.pickFirst()
+		v.Pool.activity.mark() // The pool may have gone idle while the request waited for a pause or for bandwidth.
 		if miss != balancer.OK {
 			v.Pool.demand.unsent.Add(1)
 		}

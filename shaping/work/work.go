@@ -259,9 +259,12 @@ func (t *table) end(s *slot, now mono.Time) {
 
 // Tick renews the summary once a second, and returns it. Call it several times a second.
 func (m *Meter) Tick(now mono.Time) Summary {
+	if !m.isStarted.Load() {
+		return Summary{}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.tables == nil || now.Sub(m.began) < period {
+	if now.Sub(m.began) < period {
 		return m.summary
 	}
 	m.began = max(m.began.Add(period), now.Add(-period/2))

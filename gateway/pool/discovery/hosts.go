@@ -80,6 +80,22 @@ func (h *Hosts) Select(name string, addresses []netip.Addr) []netip.Addr {
 	return addresses
 }
 
+// HasBothFamilies reports whether any host has IPv4 and IPv6 addresses. If not, there is nothing to test.
+func (h *Hosts) HasBothFamilies() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, addresses := range h.addresses {
+		if hasBothFamilies(addresses) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasBothFamilies(addresses []netip.Addr) bool {
+	return slices.ContainsFunc(addresses, ipv4.has) && slices.ContainsFunc(addresses, ipv6.has)
+}
+
 // TestNew tests the names that have both families for the first time. It takes a second at most, and reports whether the result
 // of Select has changed.
 func (h *Hosts) TestNew(ctx context.Context, names []string) (changed bool) {
@@ -97,8 +113,7 @@ func (h *Hosts) Retest(ctx context.Context, names []string, isFailing func(name 
 		addresses := h.addresses[host]
 		omitted, isTested := h.omitted[name]
 		h.mu.Unlock()
-		hasBoth := slices.ContainsFunc(addresses, ipv4.has) && slices.ContainsFunc(addresses, ipv6.has)
-		if !hasBoth || (isTested && isFailing == nil) {
+		if !hasBothFamilies(addresses) || (isTested && isFailing == nil) {
 			continue
 		}
 		tests.Go(func() {

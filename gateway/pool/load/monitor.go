@@ -150,6 +150,7 @@ type Monitor struct {
 	host     host
 	unread   unreadSignals
 	degrader *shaping.Degrader
+	gateways int // number of gateways that share the pools' retry budgets; 0 until the installed pools know it
 }
 
 type installed struct {
@@ -191,6 +192,7 @@ func (m *Monitor) Install(s *Settings, pools []*Pool) {
 	if err != nil {
 		m.log.Error("BUG: backpressure passed validation but cannot be installed", "error", err)
 	}
+	m.gateways = 0
 	m.current.Store(&installed{*s, pools})
 }
 
@@ -226,9 +228,12 @@ func (m *Monitor) Tick(now mono.Time) {
 	defer m.mu.Unlock()
 	s, gateways := m.current.Load(), 1+m.peers.count(now)
 	for _, p := range s.pools {
-		p.balancer.Budget().Share(gateways)
+		if gateways != m.gateways {
+			p.balancer.Budget().Share(gateways)
+		}
 		p.reportWork(now)
 	}
+	m.gateways = gateways
 	m.host.read(now, s.node.HostCPU > 0)
 	if !s.enabled {
 		return

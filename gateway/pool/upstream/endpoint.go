@@ -154,10 +154,14 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 func (e *Endpoint) Idle() int { return e.idle.count() }
 
 // Expire closes HTTP/1 connections that have been idle too long. HTTP/2 connections do that themselves. It also spreads a busy
-// endpoint's streams over several connections, so call it a few times a second.
-func (e *Endpoint) Expire(now mono.Time) {
-	e.idle.expire(now)
-	e.fitLinks(now)
+// endpoint's streams over several connections, so call it a few times a second. Without requests, the next call
+// can wait until the time that it returns.
+func (e *Endpoint) Expire(now mono.Time) (next mono.Time) {
+	next = e.idle.expire(now)
+	if isBusy := e.fitLinks(now); isBusy {
+		return now
+	}
+	return next
 }
 
 // Close closes idle connections now, and the others when their exchanges end.

@@ -77,7 +77,9 @@ func (p *idleConns) lookAhead(now mono.Time) {
 const surplusLasts = time.Second
 
 // expire closes the connections that have been idle for too long. After closed is set, it closes all connections.
-func (p *idleConns) expire(now mono.Time) {
+// It returns when the next one is due.
+func (p *idleConns) expire(now mono.Time) (next mono.Time) {
+	next = mono.Never
 	d := p.dial.Load()
 	p.mu.Lock()
 	surplus := len(p.conns) - d.idle
@@ -87,11 +89,17 @@ func (p *idleConns) expire(now mono.Time) {
 		closes := p.closed.Load() || isSurplus || c.hasExpired(now, d)
 		if closes {
 			old = append(old, c)
+		} else {
+			next = min(next, c.expiresAt(d))
 		}
 		return closes
 	})
+	if len(p.conns) > d.idle {
+		next = now
+	}
 	p.mu.Unlock()
 	for _, c := range old {
 		c.Close()
 	}
+	return next
 }

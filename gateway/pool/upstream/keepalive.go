@@ -38,8 +38,12 @@ func (c *Conn) noteKeepAlive(h *http1.Head) {
 	}
 }
 
-// hasExpired reports whether an idle connection has reached the pool's idle timeout, or its server's.
-func (c *Conn) hasExpired(now mono.Time, d *Dial) bool {
-	idle := now.Sub(c.since)
-	return idle > d.idleTimeout || (c.maxIdle > 0 && idle > c.maxIdle)
+// expiresAt returns when an idle connection reaches the pool's idle timeout, or its server's.
+func (c *Conn) expiresAt(d *Dial) mono.Time {
+	if c.maxIdle > 0 {
+		return c.since.Add(min(c.maxIdle, d.idleTimeout))
+	}
+	return c.since.Add(d.idleTimeout)
 }
+
+func (c *Conn) hasExpired(now mono.Time, d *Dial) bool { return now > c.expiresAt(d) }

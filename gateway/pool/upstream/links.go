@@ -268,7 +268,7 @@ func (e *Endpoint) pruneLocked(d *Dial, now mono.Time) {
 
 // fitLinks fits the number of links to the load. An endpoint gets no more links than it has had streams at once, so
 // connections.max holds. Once it is quiet again, the further links get no streams, and close after their idle timeout.
-func (e *Endpoint) fitLinks(now mono.Time) {
+func (e *Endpoint) fitLinks(now mono.Time) (isBusy bool) {
 	d := e.o.Dial.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -285,6 +285,7 @@ func (e *Endpoint) fitLinks(now mono.Time) {
 		e.retireLocked(func(index int, _ link) bool { return index >= d.maxConns })
 	}
 	e.addSpareLocked(now)
+	return lanes > 1
 }
 
 // addSpareLocked starts dialing another link in the background if the endpoint has fewer links than lanes.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/gateway"
+	"weir/gateway/pool"
 	"weir/internal/admin/api"
 	"weir/internal/app/secretwatch"
 	"weir/internal/base/mono"
@@ -66,6 +67,9 @@ type Rules struct {
 	late   lateness
 	unread map[string]time.Time // by gateway: since when it has been running while its usage can't be read
 	found  []alerts.Condition
+
+	lastPools *pool.Set // pools of the last evaluation
+	lastAt    mono.Time // its time
 }
 
 // New returns the rules for a gateway.
@@ -124,7 +128,7 @@ func (r *Rules) add(kind *finding.Kind, after time.Duration, labels alerts.Label
 
 func (r *Rules) pools(after time.Duration) {
 	pools := r.from.Gateway.Snapshot().Pools
-	for _, p := range pools.Stats() {
+	for _, p := range pools.Troubled() {
 		for _, e := range p.Endpoints {
 			if e.State != "draining" && e.BreakerState != "closed" {
 				r.add(finding.BreakerOpen, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
@@ -139,7 +143,7 @@ func (r *Rules) pools(after time.Duration) {
 		}
 		r.downPool(&p, after, mono.Now())
 	}
-	queues := pools.Queues()
+	queues := r.usedQueues(pools)
 	r.fullPools(queues, after)
 	r.unsharedPermits(queues, after)
 	r.unreportedLoad(r.from.Gateway.Pools.Load.View().Unreported, after)

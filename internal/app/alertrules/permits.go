@@ -9,14 +9,27 @@ import (
 	"time"
 
 	"weir/gateway/pool"
+	"weir/internal/base/mono"
 	"weir/internal/monitor/alerts"
 	"weir/internal/telemetry/finding"
 )
+
+// usedQueues returns the queues that may have changed since the last evaluation, and forgets the pools that are gone.
+func (r *Rules) usedQueues(pools *pool.Set) []pool.QueueView {
+	if pools != r.lastPools {
+		maps.DeleteFunc(r.queued, func(name string, _ uint64) bool { return pools.Get(name) == nil })
+		r.lastPools = pools
+	}
+	since := r.lastAt
+	r.lastAt = mono.Now()
+	return pools.QueuesUsedSince(since)
+}
 
 // fullPools reports the pools that have had no free permit since the last evaluation.
 func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 	queued := map[string]uint64{}
 	for _, q := range queues {
+		queued[q.Pool] = 0
 		for _, byPriority := range q.Refused {
 			for _, n := range byPriority {
 				queued[q.Pool] += n
@@ -38,7 +51,10 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 				"pool %s is full: its concurrency limit is %d, with %d waiting", q.Pool, q.Limit, q.Waiting)
 		}
 	}
-	r.queued = queued
+	if r.queued == nil {
+		r.queued = map[string]uint64{}
+	}
+	maps.Copy(r.queued, queued)
 }
 
 // unsharedPermits adds one condition for each reason why permits are not shared, however many pools it affects.

@@ -16,6 +16,23 @@ func summaries(r *Rules) (all []string) {
 	return all
 }
 
+func TestAPoolThatWakesUpIsNotFullForItsOldWaits(t *testing.T) {
+	var r Rules
+	queue := pool.QueueView{Pool: "p", Limit: 4, Waited: 9}
+	r.fullPools([]pool.QueueView{queue}, time.Minute)
+	r.found = nil
+	r.fullPools(nil, time.Minute) // The pool is idle.
+	r.fullPools([]pool.QueueView{queue}, time.Minute)
+	if len(r.found) != 0 {
+		t.Errorf("without a new wait, got %v, want nothing", summaries(&r))
+	}
+	queue.Waited++
+	r.fullPools([]pool.QueueView{queue}, time.Minute)
+	if len(r.found) != 1 {
+		t.Errorf("after a new wait, got %v, want one condition", summaries(&r))
+	}
+}
+
 func TestFullPools(t *testing.T) {
 	refused := map[string]map[string]uint64{"queue_full": {"low": 1}}
 	for _, c := range []struct {

@@ -17,6 +17,7 @@ import (
 	"weir/internal/app/component"
 	"weir/internal/app/credit"
 	"weir/internal/app/reloader"
+	"weir/internal/base/mono"
 	"weir/internal/config"
 	"weir/internal/control/overlay"
 	"weir/internal/fleet"
@@ -53,12 +54,14 @@ type Dashboard struct {
 func New(p component.Process, from Sources) *Dashboard {
 	d := &Dashboard{node: p.Conf.Node.Name, from: from}
 	gw := from.Gateway
+	var sampler pool.Sampler
 	d.board = overview.New(p.Life, overview.Sources{
 		Node:     p.Conf.Node.Name,
 		Fleet:    from.Fleet,
 		Traffic:  from.Hub.FollowTraffic(),
 		Policies: func() *policy.Set { return gw.Snapshot().Policies },
 		Pools:    func() []pool.View { return gw.Snapshot().Pools.Views() },
+		Sample:   func() []pool.View { return sampler.Views(gw.Snapshot().Pools, mono.Now()) },
 		Servers:  gw.EndpointFigures,
 		Load:     gw.Pools.Load.View,
 		Quotas:   from.Forecasts.Followed,

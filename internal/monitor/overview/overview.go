@@ -42,6 +42,7 @@ type Sources struct {
 	Traffic  func() telemetry.Traffic
 	Policies func() *policy.Set
 	Pools    func() []pool.View
+	Sample   func() []pool.View // Pools for the periodic sample of their traffic; see pool.Sampler
 	Load     func() load.View
 	Quotas   func() []outlook.Followed
 	Health   func() Health

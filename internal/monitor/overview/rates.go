@@ -55,9 +55,13 @@ func (m meter) over(n int, name, part string) (a, b float64, ok bool) {
 }
 
 // until returns the recent rate of a pair's first counter, which has a current value that is not among the readings.
+// A reading that lacks the pair counts as 0.
 func (m meter) until(now time.Time, current uint64, name, part string) float64 {
+	if current == 0 {
+		return 0
+	}
 	for _, r := range m[max(0, len(m)-1-lately):] {
-		if was, had := r.counters[[2]string{name, part}]; had && current >= was[0] {
+		if was := r.counters[[2]string{name, part}]; current >= was[0] {
 			return round(float64(current-was[0]) / max(1, now.Sub(r.at).Seconds()))
 		}
 	}
@@ -72,15 +76,20 @@ func (b *Board) sampleRates(now time.Time) {
 			left[[2]string{t.Policy}] = [2]uint64{t.Departures, t.Allowed + t.Refused}
 		}
 	}
-	endpoints, shed := counters{}, counters{}
-	pools := b.from.Pools()
+	pools := b.from.Sample()
+	endpoints := make(counters, len(pools))
+	shed := counters{} // without the counts that are still 0
 	for _, p := range pools {
 		for _, e := range p.Endpoints {
 			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures + e.ServerErrors}
 		}
-		shed[[2]string{p.Name, byQueue}] = [2]uint64{queueRefusals(&p)}
+		if n := queueRefusals(&p); n > 0 {
+			shed[[2]string{p.Name, byQueue}] = [2]uint64{n}
+		}
 		for priority, n := range p.Queue.ShedTotal {
-			shed[[2]string{p.Name, priority}] = [2]uint64{n}
+			if n > 0 {
+				shed[[2]string{p.Name, priority}] = [2]uint64{n}
+			}
 		}
 	}
 	targets := b.sampleTargets()

@@ -1,7 +1,6 @@
 package telemetry
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +14,9 @@ import (
 // This file turns readings into what a prometheus.Registry would return for them: sorted families of sorted, distinct series.
 // A registry takes several times as long, because it passes each series through a channel, copies it and hashes it.
 
+// maxLabels is the most labels that a metric can have.
+const maxLabels = 3
+
 // metric describes a family of series.
 type metric struct {
 	index      int // position in descs
@@ -27,6 +29,9 @@ type metric struct {
 var descs []*metric
 
 func desc(name, help string, labels ...string) *metric {
+	if len(labels) > maxLabels {
+		panic("BUG: " + name + " has more than maxLabels labels")
+	}
 	m := &metric{index: len(descs), name: "weir_" + name, help: help, labels: slices.Sorted(slices.Values(labels))}
 	for _, label := range m.labels {
 		m.positions = append(m.positions, slices.Index(labels, label))
@@ -52,11 +57,7 @@ func (g gatherer) Gather() ([]*dto.MetricFamily, error) {
 	families, err := g.process.Gather()
 	s := newSink()
 	g.collector.collect(s)
-	for _, m := range descs {
-		if len(s.families[m.index].series) > 0 {
-			families = append(families, s.finish(m))
-		}
-	}
+	families = append(families, s.finish()...)
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return families, errors.Join(append(s.errs, err)...)
 }
@@ -65,48 +66,35 @@ func (g gatherer) Gather() ([]*dto.MetricFamily, error) {
 type sink struct{ *scrape }
 
 type scrape struct {
-	families []family                 // by metric.index
-	pairs    map[Label]*dto.LabelPair // labels, shared by all series that have them
+	families []family         // by metric.index
+	ids      map[string]int32 // by label value: its index in values
+	values   []string         // the label values of all series, as valid UTF-8, which Prometheus insists on
 	errs     []error
 }
 
 type family struct {
-	kind   dto.MetricType
-	series []*series
+	kind       dto.MetricType
+	series     []series
+	histograms []*dto.Histogram // by series.arrival
 }
 
-// series holds a dto.Metric and what it points to, in one allocation.
+// series is one reading. It is small and has no pointers, so that a family is quick to sort.
 type series struct {
-	dto.Metric
-	pairs   [3]*dto.LabelPair // room for the usual number of labels
+	labels  [maxLabels]int32 // indexes in scrape.values
+	arrival int32            // position in its family before sorting
 	value   float64
-	arrival int // position in its family before sorting
 }
 
 func newSink() sink {
-	return sink{&scrape{families: make([]family, len(descs)), pairs: map[Label]*dto.LabelPair{}}}
+	return sink{&scrape{families: make([]family, len(descs)), ids: map[string]int32{}}}
 }
 
 func (s sink) counter(m *metric, n uint64, labels ...string) {
-	c := new(struct {
-		series
-		counter dto.Counter
-	})
-	c.value = float64(n)
-	c.counter.Value = &c.value
-	c.Counter = &c.counter
-	s.add(m, dto.MetricType_COUNTER, &c.series, labels)
+	s.add(m, dto.MetricType_COUNTER, float64(n), labels)
 }
 
 func (s sink) gauge(m *metric, v float64, labels ...string) {
-	g := new(struct {
-		series
-		gauge dto.Gauge
-	})
-	g.value = v
-	g.gauge.Value = &g.value
-	g.Gauge = &g.gauge
-	s.add(m, dto.MetricType_GAUGE, &g.series, labels)
+	s.add(m, dto.MetricType_GAUGE, v, labels)
 }
 
 // histogram sends h and reports whether there was anything to send.
@@ -120,68 +108,138 @@ func (s sink) histogram(m *metric, h *histogram, labels ...string) bool {
 
 // buckets sends a histogram's reading, and keeps its slices.
 func (s sink) buckets(m *metric, r reading, labels ...string) {
-	h := &dto.Histogram{SampleCount: new(r.count), SampleSum: new(r.seconds), Bucket: make([]*dto.Bucket, len(r.upTo))}
-	buckets := make([]dto.Bucket, len(r.upTo))
-	for i := range buckets {
-		buckets[i].UpperBound = &r.bounds[i]
-		buckets[i].CumulativeCount = &r.upTo[i]
-		h.Bucket[i] = &buckets[i]
+	h := &dto.Histogram{SampleCount: new(r.count), SampleSum: new(r.seconds), Bucket: pointersTo[dto.Bucket](len(r.upTo))}
+	for i, bucket := range h.Bucket {
+		bucket.UpperBound = &r.bounds[i]
+		bucket.CumulativeCount = &r.upTo[i]
 	}
-	added := new(series)
-	added.Histogram = h
-	s.add(m, dto.MetricType_HISTOGRAM, added, labels)
+	if f := s.add(m, dto.MetricType_HISTOGRAM, 0, labels); f != nil {
+		f.histograms = append(f.histograms, h)
+	}
 }
 
-// add labels a series, and appends it to its family.
-func (s sink) add(m *metric, kind dto.MetricType, added *series, values []string) {
-	if len(values) != len(m.labels) {
-		s.errs = append(s.errs, fmt.Errorf("BUG: %s has %d labels, but got %d values", m.name, len(m.labels), len(values)))
-		return
-	}
-	added.Label = added.pairs[:0]
-	for i, name := range m.labels {
-		added.Label = append(added.Label, s.pair(Label{name, values[m.positions[i]]}))
+// add appends a series to its family, and returns that. It returns nil if the labels don't fit the metric.
+func (s sink) add(m *metric, kind dto.MetricType, value float64, labels []string) *family {
+	if len(labels) != len(m.labels) {
+		s.errs = append(s.errs, fmt.Errorf("BUG: %s has %d labels, but got %d values", m.name, len(m.labels), len(labels)))
+		return nil
 	}
 	f := &s.families[m.index]
-	added.arrival = len(f.series)
+	added := series{arrival: int32(len(f.series)), value: value}
+	for i, position := range m.positions {
+		added.labels[i] = s.idOf(labels[position])
+	}
 	f.kind = kind
 	f.series = append(f.series, added)
+	return f
 }
 
-// pair returns a label with its value as valid UTF-8, which Prometheus insists on.
-func (s sink) pair(l Label) *dto.LabelPair {
-	pair := s.pairs[l]
-	if pair == nil {
-		pair = &dto.LabelPair{Name: new(l.Name), Value: new(strings.ToValidUTF8(l.Value, "\uFFFD"))}
-		s.pairs[l] = pair
+func (s sink) idOf(value string) int32 {
+	id, ok := s.ids[value]
+	if !ok {
+		id = int32(len(s.values))
+		s.ids[value] = id
+		s.values = append(s.values, strings.ToValidUTF8(value, "\uFFFD"))
 	}
-	return pair
+	return id
 }
 
-// finish returns a metric's series in the order of their labels. If several have the same labels, only the first one stays.
-func (s sink) finish(m *metric) *dto.MetricFamily {
-	f := &s.families[m.index]
-	slices.SortFunc(f.series, func(a, b *series) int { return cmp.Or(compareLabels(a, b), a.arrival-b.arrival) })
-	distinct := make([]*dto.Metric, 0, len(f.series))
-	for i, one := range f.series {
-		if i > 0 && compareLabels(f.series[i-1], one) == 0 {
-			s.errs = append(s.errs, fmt.Errorf("%s has two series with the labels %v", m.name, one.Label))
-			continue
+// finish returns the families that have series. The sink takes no readings after that.
+func (s sink) finish() (families []*dto.MetricFamily) {
+	s.sortValues()
+	for _, m := range descs {
+		if f := &s.families[m.index]; len(f.series) > 0 {
+			s.sortSeries(m, f)
+			families = append(families, s.export(m, f))
 		}
-		distinct = append(distinct, &one.Metric)
 	}
-	return &dto.MetricFamily{Name: new(m.name), Help: new(m.help), Type: new(f.kind), Metric: distinct}
+	return families
 }
 
-// compareLabels orders two series of one family.
-func compareLabels(a, b *series) int {
-	for i, pair := range a.Label {
-		if pair == b.Label[i] {
-			continue
-		}
-		if order := strings.Compare(*pair.Value, *b.Label[i].Value); order != 0 {
-			return order
+// sortValues makes the label values sorted and distinct, so that series compare by their indexes.
+func (s sink) sortValues() {
+	sorted := slices.Compact(slices.Sorted(slices.Values(s.values)))
+	moved := make([]int32, len(s.values))
+	for id, value := range s.values {
+		position, _ := slices.BinarySearch(sorted, value)
+		moved[id] = int32(position)
+	}
+	s.values = sorted
+	for _, m := range descs {
+		all := s.families[m.index].series
+		for i := range all {
+			for label := range m.labels {
+				all[i].labels[label] = moved[all[i].labels[label]]
+			}
 		}
 	}
-	return 0
+}
+
+// sortSeries puts a family in the order of its labels. If several series have the same ones, only the first stays.
+func (s sink) sortSeries(m *metric, f *family) {
+	slices.SortFunc(f.series, func(a, b series) int {
+		for i := range a.labels {
+			if a.labels[i] != b.labels[i] {
+				return int(a.labels[i] - b.labels[i])
+			}
+		}
+		return int(a.arrival - b.arrival)
+	})
+	all := len(f.series)
+	f.series = slices.CompactFunc(f.series, func(a, b series) bool { return a.labels == b.labels })
+	if repeated := all - len(f.series); repeated > 0 {
+		s.errs = append(s.errs, fmt.Errorf("%s has %d series with the labels of another one", m.name, repeated))
+	}
+}
+
+// export returns a family for the encoder. It allocates each kind of part once, not once for each series.
+func (s sink) export(m *metric, f *family) *dto.MetricFamily {
+	metrics := pointersTo[dto.Metric](len(f.series))
+	labels := make([]*dto.LabelPair, 0, len(f.series)*len(m.labels))
+	var pairs [maxLabels]map[int32]*dto.LabelPair // shared by the series that have them
+	for i := range m.labels {
+		pairs[i] = map[int32]*dto.LabelPair{}
+	}
+	for n, one := range f.series {
+		for i, id := range one.labels[:len(m.labels)] {
+			pair := pairs[i][id]
+			if pair == nil {
+				pair = &dto.LabelPair{Name: &m.labels[i], Value: &s.values[id]}
+				pairs[i][id] = pair
+			}
+			labels = append(labels, pair)
+		}
+		metrics[n].Label = slices.Clip(labels[n*len(m.labels):])
+	}
+	f.setValues(metrics)
+	return &dto.MetricFamily{Name: &m.name, Help: &m.help, Type: &f.kind, Metric: metrics}
+}
+
+// setValues gives each of metrics the value of the series in the same position.
+func (f *family) setValues(metrics []*dto.Metric) {
+	switch f.kind {
+	case dto.MetricType_COUNTER:
+		for n, counter := range pointersTo[dto.Counter](len(metrics)) {
+			counter.Value = &f.series[n].value
+			metrics[n].Counter = counter
+		}
+	case dto.MetricType_GAUGE:
+		for n, gauge := range pointersTo[dto.Gauge](len(metrics)) {
+			gauge.Value = &f.series[n].value
+			metrics[n].Gauge = gauge
+		}
+	default:
+		for n, one := range f.series {
+			metrics[n].Histogram = f.histograms[one.arrival]
+		}
+	}
+}
+
+// pointersTo returns pointers to n zero values, which are allocated together.
+func pointersTo[T any](n int) []*T {
+	values, pointers := make([]T, n), make([]*T, n)
+	for i := range values {
+		pointers[i] = &values[i]
+	}
+	return pointers
 }

@@ -46,7 +46,7 @@ func TestSinkAgreesWithARegistry(t *testing.T) {
 		registry := prometheus.NewRegistry()
 		registry.MustRegister(metrics)
 		families, err := registry.Gather()
-		if got, want := textOf(t, s.finish(overrideBytes)), textOf(t, families[0]); got != want {
+		if got, want := textOf(t, s.finish()[0]), textOf(t, families[0]); got != want {
 			t.Errorf("the sink has\n%s\nbut a registry has\n%s", got, want)
 		}
 		if (len(s.errs) > 0) != (err != nil) {

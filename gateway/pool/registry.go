@@ -127,6 +127,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 			p.shareWith(r.Permits, s.load)
 		}
 		p.measured = p.tenants.By >= 0
+		s.load.HasWork = s.load.HasWork || p.measured || p.fleet != nil
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil

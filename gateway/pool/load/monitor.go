@@ -67,6 +67,8 @@ func (f Features) names() []string {
 
 // Settings is a compiled backpressure section.
 type Settings struct {
+	HasWork bool // whether a pool counts its tenants' work or shares its permits; set it before Install
+
 	enabled      bool // load is measured
 	onlySwitches bool // there is no such section, so nothing else may act on the load
 	hints        bool // loads and open breakers are exchanged with peers
@@ -151,6 +153,8 @@ type Monitor struct {
 	unread   unreadSignals
 	degrader *shaping.Degrader
 	gateways int // number of gateways that share the pools' retry budgets; 0 until the installed pools know it
+
+	hasHadWork bool // whether any settings so far have needed reportWork; earlier work fades only through it
 }
 
 type installed struct {
@@ -193,6 +197,7 @@ func (m *Monitor) Install(s *Settings, pools []*Pool) {
 		m.log.Error("BUG: backpressure passed validation but cannot be installed", "error", err)
 	}
 	m.gateways = 0
+	m.hasHadWork = m.hasHadWork || s.HasWork || s.enabled
 	m.current.Store(&installed{*s, pools})
 }
 
@@ -227,13 +232,17 @@ func (m *Monitor) Tick(now mono.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s, gateways := m.current.Load(), 1+m.peers.count(now)
-	for _, p := range s.pools {
-		if gateways != m.gateways {
+	if gateways != m.gateways {
+		m.gateways = gateways
+		for _, p := range s.pools {
 			p.balancer.Budget().Share(gateways)
 		}
-		p.reportWork(now)
 	}
-	m.gateways = gateways
+	if m.hasHadWork {
+		for _, p := range s.pools {
+			p.reportWork(now)
+		}
+	}
 	m.host.read(now, s.node.HostCPU > 0)
 	if !s.enabled {
 		return

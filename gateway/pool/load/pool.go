@@ -25,8 +25,7 @@ func BandName(b shaping.Band) string { return tenant.Priority(b).String() }
 
 // Pool is the load of one pool.
 type Pool struct {
-	shared atomic.Pointer[permits.Pool] // nil: the gate is this gateway's own; beside Work, because each tick reads both
-	Work   work.Meter                   // the caller counts its tenants' permits here
+	Work work.Meter // the caller counts its tenants' permits here
 
 	name     string
 	gate     *shaping.Gate
@@ -41,6 +40,7 @@ type Pool struct {
 	logged   overload.State // state of the adaptive limit at the last tick
 
 	endpoints endpointSignal
+	shared    atomic.Pointer[permits.Pool] // nil: the gate is this gateway's own
 }
 
 // ShedBy decides whether to refuse a request for the pool, and when it should come back. The gateway's load may hit any request. The

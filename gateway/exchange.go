@@ -220,7 +220,8 @@ func (x *exchange) dropJSON() {
 	if b != nil && (b.Calls != nil || x.Route.body.AtSettle) {
 		return
 	}
-	if x.relay.DropBody() && b != nil {
+	isJSON := b != nil && len(b.Root()) > 0 // Values that are read from JSON are copies, but a form's are views.
+	if x.relay.DropBody(!isJSON) && b != nil {
 		b.Reset()
 	}
 }

@@ -70,6 +70,9 @@ func (r *Relay) changeAhead() (v verdict.Verdict) {
 	if len(r.Request.Body.Root()) == 0 && !changes.ChangesRequest(r.Request) {
 		return v
 	}
+	if changes.PassBody(r.body, r.Client, r.Request) {
+		return v
+	}
 	if r.reader != nil { // The changed body is copied instead.
 		r.reader.Hold(-len(r.reader.Plain))
 	}
@@ -90,13 +93,22 @@ func (r *Relay) holdsLargeBody() bool {
 }
 
 // DropBody frees a large body that was read or changed, and reports whether it did. Call it once no further attempt can need
-// the body, because the response may take minutes.
-func (r *Relay) DropBody() bool {
+// the body, because the response may take minutes. hasViews says whether the request may keep views of the body that it has read.
+func (r *Relay) DropBody(hasViews bool) bool {
 	if !r.holdsLargeBody() {
 		return false
 	}
+
+	// An upload or an HTTP/2 stream may still be sending it.
+	isSent := r.stored && r.upload == nil && r.conn != nil && !r.conn.HTTP2()
+	if isSent {
+		recode.ReleaseBuffer(r.kept)
+	}
 	if r.reader != nil {
-		r.reader.Plain = nil // Views of it may remain, so no other request may get the buffer.
+		if isSent && !hasViews {
+			recode.ReleaseBuffer(r.reader.Plain)
+		}
+		r.reader.Plain = nil // Otherwise Release could pass it on.
 		r.reader.Release()
 		r.reader = nil
 	}

@@ -1,12 +1,14 @@
 package billing
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -316,4 +318,34 @@ policies:
 			t.Errorf("%s: check says %s", name, body)
 		}
 	}
+}
+
+// Long prompts share pooled buffers, so each must reach the server with its own bytes.
+func TestLongPromptsArriveIntact(t *testing.T) {
+	t.Parallel()
+	up := harness.Serve(t, func(w http.ResponseWriter, r *http.Request) {
+		asked, _ := io.ReadAll(r.Body)
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"sum":"%x","usage":{"total_tokens":1}}`, sha256.Sum256(asked))
+	})
+	w := harness.Start(t, tenantRecipe(t), map[string]string{"up": up.Addr})
+	var clients sync.WaitGroup
+	for client := range 6 {
+		clients.Go(func() {
+			for call := range 8 {
+				isStream := call%2 == 1
+				text := strings.Repeat(fmt.Sprintf(`\"%d\" %d\n`, client, call), 4000<<(client%3))
+				start := fmt.Sprintf(`{"messages":[{"content":"%s"}],"stream":%t`, text, isStream)
+				want := start + "}"
+				if isStream {
+					want = start + `,"stream_options":{"include_usage":true}}`
+				}
+				_, got := harness.Fetch(t, "POST", w.URL("/v1/chat/completions"), start+"}", harness.JSONHeader, fmt.Sprint("X-Tenant: ", client))
+				if !strings.Contains(got, fmt.Sprintf("%x", sha256.Sum256([]byte(want)))) {
+					t.Errorf("call %d of client %d: the server got other bytes, and the client %s", call, client, got)
+				}
+			}
+		})
+	}
+	clients.Wait()
 }

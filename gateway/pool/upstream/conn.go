@@ -105,6 +105,11 @@ func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole b
 		return nil
 	}
 	b := append(head.AppendFraming(head.Buf), '\r', '\n')
+	if c.eager && !c.chunked && len(body) > http1.LargeBuffer { // A long body isn't worth copying behind its head.
+		head.Buf = b[:len(head.Buf)]
+		_, err := c.WritePair(b, body)
+		return err
+	}
 	if !c.chunked {
 		b = append(b, body...)
 	} else if b = http1.AppendChunk(b, body); whole {

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
 	jsonbody "weir/internal/match/body"
+	"weir/internal/match/jsondoc"
 	"weir/internal/net/http1"
 )
 
@@ -69,6 +70,12 @@ func (c *Coder) ChangeBody(dst, plain []byte, from *client.Exchange, req *reques
 	if !c.Hold(cap(dst)) {
 		return dst, NoRoom
 	}
+	if len(plain) > max(cap(dst), http1.LargeBuffer) && len(dst) == 0 && int64(len(plain)) <= d.Limit {
+		const usualGrowth = 16 // Most changes add less than this part.
+		if dst = c.acquireBuffer(min(len(plain)+len(plain)/usualGrowth, int(d.Limit))); dst == nil {
+			return dst, NoRoom
+		}
+	}
 	dst, err := c.apply(d, dst, plain, req)
 	switch {
 	case errors.Is(err, jsonbody.ErrTooLarge):
@@ -78,12 +85,26 @@ func (c *Coder) ChangeBody(dst, plain []byte, from *client.Exchange, req *reques
 	case err != nil:
 		return dst, verdict.Bad("the body cannot be read: " + err.Error())
 	}
+	correctHead(req, from, len(dst))
+	return dst, verdict.Verdict{}
+}
+
+// PassBody replaces ChangeBody if the limits have parsed the body and no change applies to it, and reports whether that is so.
+func (r *Route) PassBody(plain []byte, from *client.Exchange, req *request.Request) bool {
+	if !r.Request.program.Skips(plain, &req.Body.Document) {
+		return false
+	}
+	correctHead(req, from, len(plain))
+	return true
+}
+
+// correctHead makes a request's head match its new body.
+func correctHead(req *request.Request, from *client.Exchange, length int) {
 	DropOutdated(req.Head)
 	DropOutdated(from.Trailers())
 	if !from.Chunked() {
-		req.Head.Length = int64(len(dst))
+		req.Head.Length = int64(length)
 	}
-	return dst, verdict.Verdict{}
 }
 
 // Concerns reports whether a response with that head and body length (-1 if unknown) is to be changed. The verdict refuses one that
@@ -134,14 +155,16 @@ func (c *Coder) Take(piece []byte) verdict.Verdict {
 	return verdict.Verdict{}
 }
 
-// take adds a piece to Plain, which never grows beyond limit. It reports false if there is no memory for it.
+// take adds a piece to Plain, which grows only to the buffer that limit needs. It reports false if there is no memory for it.
 func (c *Coder) take(piece []byte, limit int64) bool {
 	if n := len(c.Plain) + len(piece); n > cap(c.Plain) {
-		n = max(n, min(2*cap(c.Plain), int(limit)))
-		if !c.Hold(n) {
+		larger := c.acquireBuffer(max(n, min(2*cap(c.Plain), int(limit))))
+		if larger == nil {
 			return false
 		}
-		c.Plain = append(make([]byte, 0, n), c.Plain...)
+		larger = append(larger, c.Plain...)
+		ReleaseBuffer(c.Plain)
+		c.Plain = larger
 	}
 	c.Plain = append(c.Plain, piece...)
 	return c.Hold(0)
@@ -170,7 +193,11 @@ func (c *Coder) ChangeResponse(plain []byte, req *request.Request) verdict.Verdi
 
 // apply appends the changed src to dst.
 func (c *Coder) apply(d *Document, dst, src []byte, req *request.Request) ([]byte, error) {
-	return d.program.Apply(dst, src, func(name string) (string, bool) {
+	var parsed *jsondoc.Document
+	if d == c.route.Request && req.Body != nil {
+		parsed = &req.Body.Document
+	}
+	return d.program.ApplyParsed(dst, src, parsed, func(name string) (string, bool) {
 		switch {
 		case req == nil:
 			return "", false

@@ -83,7 +83,7 @@ func (c *Coder) Reserve(length int) bool {
 	return true
 }
 
-// HoldCopy makes Plain count twice, because it is copied behind its head to be sent.
+// HoldCopy makes Plain count twice, because it may be copied behind its head to be sent.
 func (c *Coder) HoldCopy() bool { return c.Hold(cap(c.Plain) + len(c.Plain) - int(c.held)) }
 
 func unsupported(detail string) verdict.Verdict {

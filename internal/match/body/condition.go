@@ -20,6 +20,21 @@ func parseCondition(path string) ([]jsondoc.Step, error) {
 	return steps, err
 }
 
+// Skips reports whether Apply would return src as it is, because the condition of each operation fails. It reports false unless
+// parsed is the document in src.
+func (p *Program) Skips(src []byte, parsed *jsondoc.Document) bool {
+	if len(src) > p.limit || !parsed.IsIn(src) {
+		return false
+	}
+	r := rewriter{src: parsed.Root(), scratch: &scratch{parsed: parsed, longest: p.longest}}
+	for _, top := range p.passes {
+		if top.condition == nil || r.holds(0, top.condition, 0) {
+			return false
+		}
+	}
+	return true
+}
+
 // holds reports whether the path leads from the value at i to one that is neither false nor null. Some servers take 1 for true,
 // ignore the case of names, or read another duplicate, so any such member counts. The pass itself reports invalid JSON.
 func (r *rewriter) holds(i int, path []jsondoc.Step, depth int) bool {
@@ -40,7 +55,7 @@ func (r *rewriter) holds(i int, path []jsondoc.Step, depth int) bool {
 		if bytes.EqualFold(r.meant(raw), []byte(path[0].Name)) && r.holds(value, path[1:], depth+1) {
 			return true
 		}
-		end, err := jsondoc.SkipValue(r.src, value, depth+1)
+		end, err := r.parsed.SkipValue(r.src, value, depth+1)
 		if err != nil {
 			return false
 		}

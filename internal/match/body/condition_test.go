@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"weir/internal/match/jsondoc"
 )
 
 func TestCondition(t *testing.T) {
@@ -46,6 +48,40 @@ func TestCondition(t *testing.T) {
 	for _, path := range []string{"a[0]", "a..b"} {
 		if _, err := Compile([]Op{{Kind: Set, Path: "a", JSON: "1", If: path}}, 1000); err == nil || !strings.Contains(err.Error(), "if: ") {
 			t.Errorf("if: %s: %v", path, err)
+		}
+	}
+}
+
+func TestParsedDocumentGivesTheSameBytes(t *testing.T) {
+	p, err := Compile([]Op{
+		{Kind: Set, Path: "options.usage", JSON: "true", If: "stream"},
+		{Kind: Remove, Path: "list[0]", If: "trim"},
+	}, 1000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	many := strings.Repeat(`"n":[1],`, 30)
+	for src, wantSkip := range map[string]bool{
+		` {"list":[1,{"stream":true}],"stream":false} `:             true,
+		`{` + many + `"stream":null}`:                               true,
+		`{` + many + `"stream":true}`:                               false,
+		` {"list":[1,2],"stream":false,"\u0053tream":1}`:            false,
+		`{"stream":true,"options":{"a":[]},"list":[[],2],"trim":1}`: false,
+		`{"long":"` + strings.Repeat("x", 1000) + `"}`:              false,
+	} {
+		text := []byte(src)
+		var parsed, other jsondoc.Document
+		if err := errors.Join(parsed.Parse(text), other.Parse([]byte(`{"a":1}`))); err != nil {
+			t.Fatal(err)
+		}
+		want, wantErr := p.Apply(nil, text, nil, nil)
+		for _, doc := range []*jsondoc.Document{&parsed, &other, {}} {
+			if got, err := p.ApplyParsed(nil, text, doc, nil, nil); string(got) != string(want) || err != wantErr {
+				t.Errorf("%s with the index of %s: got %s, %v; want %s, %v", src, doc.Root(), got, err, want, wantErr)
+			}
+			if skips := p.Skips(text, doc); skips != (wantSkip && doc == &parsed) {
+				t.Errorf("%s with the index of %s: Skips is %v", src, doc.Root(), skips)
+			}
 		}
 	}
 }

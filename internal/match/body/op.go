@@ -215,6 +215,11 @@ func meet(p, q []jsondoc.Step) bool {
 // caller to release. On ErrInvalid, ErrDepth, ErrTooLarge or ErrNoRoom, dst is unchanged and nothing stays reserved. If dst has
 // room, documents up to about 64 KiB need no allocation in steady state.
 func (p *Program) Apply(dst, src []byte, fill func(name string) (string, bool), mem Memory) ([]byte, error) {
+	return p.ApplyParsed(dst, src, nil, fill, mem)
+}
+
+// ApplyParsed is Apply that doesn't scan again what parsed has checked of src. parsed may be nil, or another document.
+func (p *Program) ApplyParsed(dst, src []byte, parsed *jsondoc.Document, fill func(string) (string, bool), mem Memory) ([]byte, error) {
 	if len(src) > p.limit {
 		return dst, ErrTooLarge
 	}
@@ -223,6 +228,7 @@ func (p *Program) Apply(dst, src []byte, fill func(name string) (string, bool), 
 	}
 	s := scratches.Get().(*scratch)
 	defer s.release()
+	s.parsed = parsed
 	if !s.begin(mem, p.longest) || !s.render(p.templates, fill) {
 		return dst, ErrNoRoom
 	}

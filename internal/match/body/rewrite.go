@@ -76,11 +76,11 @@ func (r *rewriter) replace(start, end int, b []byte) {
 // A node is as deep as its path, so what recurses is never deeper than MaxDepth.
 func (r *rewriter) value(i int, n *node, depth int) (int, error) {
 	if n == nil || i >= len(r.src) {
-		return jsondoc.SkipValue(r.src, i, depth)
+		return r.parsed.SkipValue(r.src, i, depth)
 	}
 	switch c := r.src[i]; {
 	case n.edit.kind == Set:
-		end, err := jsondoc.SkipValue(r.src, i, depth)
+		end, err := r.parsed.SkipValue(r.src, i, depth)
 		if err == nil {
 			r.replace(i, end, r.filled(&n.edit))
 		}
@@ -97,7 +97,7 @@ func (r *rewriter) value(i int, n *node, depth int) (int, error) {
 		}
 		return end, err
 	}
-	return jsondoc.SkipValue(r.src, i, depth)
+	return r.parsed.SkipValue(r.src, i, depth)
 }
 
 // items is the state of a walk through an object's members or an array's elements.
@@ -210,7 +210,7 @@ func (r *rewriter) renamed(i int, n *node, depth int) (found uint64, err error) 
 		if k := n.member(r.meant(raw)); k >= 0 && n.names[k].edit.kind == Rename {
 			found |= 1 << k
 		}
-		end, err := jsondoc.SkipValue(r.src, value, depth+1)
+		end, err := r.parsed.SkipValue(r.src, value, depth+1)
 		if err != nil {
 			return 0, err
 		}
@@ -297,11 +297,12 @@ func grown(mem Memory, b []byte, n, most int) (_ []byte, size int, ok bool) {
 
 // scratch is what one Apply needs beside the document.
 type scratch struct {
-	between [2][]byte // documents between passes
-	values  []byte    // what templates became,
-	ends    []int     // and where each ends
-	name    []byte    // a member's name without escapes
-	longest int       // no name that is looked for is longer
+	between [2][]byte         // documents between passes
+	values  []byte            // what templates became,
+	ends    []int             // and where each ends
+	name    []byte            // a member's name without escapes
+	longest int               // no name that is looked for is longer
+	parsed  *jsondoc.Document // index of the original document; may be nil
 	mem     Memory
 	held    int // by these buffers
 }
@@ -323,6 +324,7 @@ func (s *scratch) begin(mem Memory, longest int) (ok bool) {
 
 func (s *scratch) release() {
 	s.mem.Hold(-s.held)
+	s.parsed = nil
 	for _, b := range []*[]byte{&s.between[0], &s.between[1], &s.values, &s.name} {
 		if cap(*b) > keepScratch {
 			*b = nil

@@ -140,6 +140,24 @@ func (d *Document) Root() Value { return d.root }
 // Indexed reports whether Member needs no scan.
 func (d *Document) Indexed() bool { return d.members <= maxNoted }
 
+// IsIn reports whether d was parsed from all of src, and not from a copy or a part.
+func (d *Document) IsIn(src []byte) bool {
+	start := SkipSpace(src, 0)
+	return len(d.root) > 0 && start < len(src) && &src[start] == &d.root[0] && SkipSpace(src, start+len(d.root)) == len(src)
+}
+
+// SkipValue is the function SkipValue, but needs no scan for the value of a member that d has noted in src. d may be nil.
+func (d *Document) SkipValue(src []byte, i, depth int) (int, error) {
+	if d != nil && depth == 1 && i < len(src) {
+		for _, m := range d.noted[:min(d.members, maxNoted)] {
+			if &d.root[m.value] == &src[i] {
+				return i + int(m.end-m.value), nil
+			}
+		}
+	}
+	return SkipValue(src, i, depth)
+}
+
 // Member is [Value.Member] for the top of the document.
 func (d *Document) Member(name string) (Value, error) {
 	if !d.Indexed() {

@@ -5,7 +5,13 @@ import (
 	"math/bits"
 )
 
-// skipPlainWords returns the first place at or behind i that is a quote, a backslash or a control byte.
+// SkipPlain returns the first place at or behind i that is a quote, a backslash or a control byte, or else the end of src.
+func SkipPlain(src []byte, i int) int {
+	i, _ = skipPlain(src, i)
+	return i
+}
+
+// skipPlainWords is SkipPlain in Go.
 func skipPlainWords(src []byte, i int) int {
 	for ; i+16 <= len(src); i += 16 {
 		words := src[i : i+16 : i+16]

@@ -23,11 +23,12 @@ GLOBL rows<>(SB), RODATA|NOPTR, $48
 	POR      X1, X0;   \
 	PMOVMSKB X0, mask
 
-// func skipPlain(src []byte, i int) int
-TEXT ·skipPlain(SB), NOSPLIT, $0-40
+// func skipPlain(src []byte, i int) (at int, following uint32)
+TEXT ·skipPlain(SB), NOSPLIT, $0-44
 	MOVQ  src_base+0(FP), SI
 	MOVQ  src_len+8(FP), DI
 	MOVQ  i+24(FP), AX
+	XORL  R8, R8
 	LEAQ  -32(DI), DX // No block may begin after DX.
 	CMPQ  AX, DX
 	JGT   tail
@@ -58,9 +59,12 @@ tail:
 	JMP     tail
 
 found:
-	BSFL BX, BX
-	ADDQ BX, AX
+	BSFL BX, CX
+	ADDQ CX, AX
+	SHRL CX, BX
+	LEAL -1(BX), R8
 
 done:
-	MOVQ AX, ret+32(FP)
+	MOVQ AX, at+32(FP)
+	MOVL R8, following+40(FP)
 	RET

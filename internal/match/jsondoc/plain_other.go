@@ -2,4 +2,4 @@
 
 package jsondoc
 
-func skipPlain(src []byte, i int) int { return skipPlainWords(src, i) }
+func skipPlain(src []byte, i int) (at int, following uint32) { return skipPlainWords(src, i), 0 }

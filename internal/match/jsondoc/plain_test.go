@@ -2,6 +2,8 @@ package jsondoc
 
 import (
 	"bytes"
+	"encoding/json"
+	"strings"
 	"testing"
 )
 
@@ -19,13 +21,31 @@ func TestSkipPlain(t *testing.T) {
 					if isSpecial && at >= start {
 						want = min(at, length)
 					}
-					got, inGo := skipPlain(text[:length], start), skipPlainWords(text[:length], start)
+					got, inGo := SkipPlain(text[:length], start), skipPlainWords(text[:length], start)
 					if got != want || inGo != want {
 						t.Fatalf("%q from %d: got %d, and %d in Go, want %d", text[:length], start, got, inGo, want)
 					}
 				}
 			}
 			text[at] = was
+		}
+	}
+}
+
+// TestEscapesAcrossBlocks tries each pair of escapes and faults, at each distance and each place in a block.
+func TestEscapesAcrossBlocks(t *testing.T) {
+	parts := []string{`\"`, `\\`, `\\\"`, `\n`, `\u005c`, `\u00"0`, `\x`, `\`, `"`, "\t"}
+	for _, first := range parts {
+		for _, second := range parts {
+			for before := range 35 {
+				for between := range 35 {
+					text := `"` + strings.Repeat("a", before) + first + strings.Repeat("g", between) + second + `z"`
+					end, err := SkipString([]byte(text+strings.Repeat(" ", 40)), 0)
+					if got, want := err == nil && end == len(text), json.Valid([]byte(text)); got != want {
+						t.Fatalf("%s: ends at %d with %v, but encoding/json says valid=%v", text, end, err, want)
+					}
+				}
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"math/bits"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -175,38 +176,35 @@ func SkipString(src []byte, i int) (int, error) {
 	if i >= len(src) || src[i] != '"' {
 		return i, ErrInvalid
 	}
-	for i = skipPlain(src, i+1); i < len(src); i = skipPlain(src, i) {
-		switch src[i] {
-		case '"':
+	i, following := skipPlain(src, i+1)
+	for i < len(src) {
+		length := 2
+		switch {
+		case src[i] == '"':
 			return i + 1, nil
-		case '\\':
-			n := escape(src[i:])
-			if n == 0 {
-				return i, ErrInvalid
-			}
-			i += n
+		case src[i] != '\\', i+1 == len(src):
+			return i, ErrInvalid
+		case isShortEscape[src[i+1]]:
+		case unit(src[i:]) >= 0:
+			length = 6
 		default:
 			return i, ErrInvalid
+		}
+
+		// Prompts and source code have an escape every few words, so the last search has often found the next one too.
+		if following &^= 1<<length - 1; following != 0 {
+			distance := bits.TrailingZeros32(following)
+			i += distance
+			following >>= distance
+		} else {
+			i, following = skipPlain(src, i+length)
 		}
 	}
 	return i, ErrInvalid
 }
 
-// escape returns the length of the escape that s begins with, 0 if it is none.
-func escape(s []byte) int {
-	if len(s) < 2 {
-		return 0
-	}
-	switch s[1] {
-	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
-		return 2
-	case 'u':
-		if unit(s) >= 0 {
-			return 6
-		}
-	}
-	return 0
-}
+// isShortEscape has the bytes that complete an escape after its backslash.
+var isShortEscape = [256]bool{'"': true, '\\': true, '/': true, 'b': true, 'f': true, 'n': true, 'r': true, 't': true}
 
 // unit returns the code unit of the \uXXXX that s begins with, -1 if it is none.
 func unit(s []byte) rune {

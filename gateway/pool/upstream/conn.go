@@ -209,6 +209,18 @@ func (c *Conn) readHTTP1() (err error) {
 	return c.rd.ReadResponse(&c.head, Limits)
 }
 
+// responseSource is what an HTTP/1 connection reads from, after a response's first bytes.
+type responseSource struct{ conn *Conn }
+
+// Read reads a body of unknown length as a tunnel does, which is cheaper for the many small pieces of an event stream.
+func (s responseSource) Read(p []byte) (int, error) {
+	c := s.conn
+	if c.idler != nil && c.Body.Left() < 0 {
+		return c.idler.ReadInto(p)
+	}
+	return c.Conn.Read(p)
+}
+
 // roomForHead returns the buffer for a response's first bytes. The wait for them has usually pushed the request's memory out of
 // the processor's cache, and the system call that follows hides the time to load it again.
 func (c *Conn) roomForHead() []byte {

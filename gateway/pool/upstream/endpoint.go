@@ -142,7 +142,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}
 	c.Dialed = true
-	c.rd = http1.NewReader(&c.Conn)
+	c.rd = http1.NewReader(responseSource{c})
 	if d.tls == nil {
 		c.UseRaw(raw)
 		c.idler = c.NewIdleReader(c.roomForHead, c.rd.Release)

@@ -9,6 +9,7 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/net/conn"
 	"weir/internal/net/http1"
+	"weir/internal/net/sse"
 	"weir/internal/telemetry"
 )
 
@@ -102,10 +103,12 @@ func (f *Feed) Ended(err error) Ending {
 
 // Count adds a piece to the metrics, and returns how many events it completes.
 func (f *Feed) Count(p []byte) (events int64) {
-	for _, c := range p {
+	for i := 0; i < len(p); i++ {
+		c := p[i]
 		switch {
 		case c != '\n' && c != '\r':
 			f.text = true
+			i += sse.LineLength(p[i+1:])
 		case c == '\n' && f.cr: // the second half of a CRLF
 		default:
 			if !f.text && f.before {

@@ -6,6 +6,7 @@ import (
 
 	"weir/internal/config"
 	"weir/internal/match/jsondoc"
+	"weir/internal/net/sse"
 )
 
 // An OpenAI stream reports its usage only on request, in one more event that has no choices. The gateway asks for that event, and
@@ -68,8 +69,8 @@ func (f *UsageFilter) Take(piece []byte) []byte {
 			piece = bytes.TrimLeft(piece, "\r\n")
 			f.hasDropped = len(piece) == 0
 		}
-		end := bytes.IndexAny(piece, "\r\n") + 1
-		if end == 0 {
+		end := sse.LineLength(piece) + 1
+		if end > len(piece) {
 			break
 		}
 		f.line = append(f.line, piece[:end]...)

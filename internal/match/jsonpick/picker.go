@@ -23,6 +23,8 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+
+	"weir/internal/net/sse"
 )
 
 // MaxKept limits the bytes of the values that are kept from one document or event.
@@ -131,24 +133,17 @@ func (p *Picker) splitEvents(piece []byte) {
 			}
 			p.matched = 0
 		case p.matched == len(dataField):
-			n = lineLength(piece)
+			n = sse.LineLength(piece)
 			p.scan(piece[:n])
 		case p.matched != otherField && c == dataField[p.matched]:
 			p.matched++
 		default:
 			p.matched = otherField
-			n = lineLength(piece)
+			n = sse.LineLength(piece)
 		}
 		p.afterCR = c == '\r'
 		piece = piece[n:]
 	}
-}
-
-func lineLength(piece []byte) int {
-	if n := bytes.IndexAny(piece, "\r\n"); n >= 0 {
-		return n
-	}
-	return len(piece)
 }
 
 // Size returns how many bytes p holds for values.

@@ -1,6 +1,10 @@
 package jsonpick
 
-import "strings"
+import (
+	"strings"
+
+	"weir/internal/match/jsondoc"
+)
 
 // maxDepth limits nesting, as in encoding/json.
 const maxDepth = 10_000
@@ -188,23 +192,21 @@ func (s *scanner) finish(end int) {
 
 // scanString reads from i up to a quote or backslash, and returns where to go on.
 func (s *scanner) scanString(i int) int {
-	for piece := s.piece; i < len(piece); i++ {
-		switch c := piece[i]; {
-		case c >= ' ' && c != '"' && c != '\\':
-			continue
-		case c == '\\':
-			s.state = inEscape
-		case c != '"':
-			s.state = failed
-		case s.isName:
-			s.state = beforeColon
-			s.endName(i + 1)
-		default:
-			s.finish(i + 1)
-		}
-		return i + 1
+	if i = jsondoc.SkipPlain(s.piece, i); i == len(s.piece) {
+		return i
 	}
-	return i
+	switch c := s.piece[i]; {
+	case c == '\\':
+		s.state = inEscape
+	case c != '"':
+		s.state = failed
+	case s.isName:
+		s.state = beforeColon
+		s.endName(i + 1)
+	default:
+		s.finish(i + 1)
+	}
+	return i + 1
 }
 
 // scanNumber reads from i to the end of the number, and returns where to go on.

@@ -17,6 +17,7 @@ type IdleReader struct {
 	room    func() []byte
 	release func()
 	try     func(fd uintptr) bool // attempt, bound once
+	into    []byte                // of ReadInto
 	unsent  []byte                // of SendAndRead
 	n       int
 	err     error
@@ -57,6 +58,14 @@ func (r *IdleReader) Read() (int, error) {
 	} else {
 		r.backoff = 0
 	}
+	return n, err
+}
+
+// ReadInto is Read for a caller that keeps its buffer while it waits.
+func (r *IdleReader) ReadInto(p []byte) (int, error) {
+	r.into = p
+	n, err := r.Read()
+	r.into = nil
 	return n, err
 }
 
@@ -106,9 +115,15 @@ func (r *IdleReader) attempt(fd uintptr) bool {
 		return len(r.unsent) > 0
 	}
 	r.tries++
-	switch n, err := socket.Recv(fd, r.room(), 0); {
+	room := r.into
+	if room == nil {
+		room = r.room()
+	}
+	switch n, err := socket.Recv(fd, room, 0); {
 	case err == syscall.EAGAIN:
-		r.release()
+		if r.into == nil {
+			r.release()
+		}
 		return false
 	case err != 0:
 		r.err = err

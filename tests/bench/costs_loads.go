@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +16,11 @@ import (
 
 // quietRound is the length of a round without requests. It covers two intervals of the health probes.
 const quietRound = 4 * time.Second
+
+const (
+	refusalsSaved = 17 * time.Second // A gateway saves its refusals every 15 s.
+	refusalHours  = 14 * 24
+)
 
 // repeat calls do at least once and until the round is over, and returns how often.
 func (s *costSide) repeat(do func() error) (count float64, err error) {
@@ -184,12 +190,26 @@ func (s *costSide) askLastTenant() (float64, error) {
 	})
 }
 
-// getRefused uses up each key's limit, and then has it refused.
+// getRefused uses up each key's limit, and has it refused. It then copies that hour's refusals to all hours that are kept.
 func (s *costSide) getRefused() error {
 	if err := s.sendEachKey(http.StatusOK); err != nil {
 		return err
 	}
-	return s.sendEachKey(http.StatusTooManyRequests)
+	if err := s.sendEachKey(http.StatusTooManyRequests); err != nil {
+		return err
+	}
+	time.Sleep(refusalsSaved)
+	_, port, _ := strings.Cut(s.address, ":")
+	dir := filepath.Join(s.rig.dir, "data-"+port, "refusals")
+	files, err := filepath.Glob(filepath.Join(dir, "*T??"))
+	if err != nil || len(files) == 0 {
+		return errors.Join(fmt.Errorf("%s has no refusals", dir), err)
+	}
+	for hours := 2; hours < refusalHours && err == nil; hours++ {
+		earlier := time.Now().UTC().Add(-time.Duration(hours) * time.Hour)
+		err = os.Link(files[0], filepath.Join(dir, earlier.Format("2006-01-02T15")))
+	}
+	return err
 }
 
 func (s *costSide) writeRoutes() error {

@@ -78,10 +78,10 @@ func costGroups() []costGroup {
 		rows:    []costRow{{key: "limited", name: "a message of a limited WebSocket", work: (*costSide).echoMessages}},
 	}, {
 		config:  "refusals",
-		unit:    "refused keys",
+		unit:    "keys an hour for 14 days",
 		sizes:   []int{1000, 10_000},
 		isNew:   true,
-		control: costControl{name: "one refused key", size: 1},
+		control: costControl{name: "one key an hour", size: 1},
 		prepare: (*costSide).getRefused,
 		rows: []costRow{
 			{key: "refusals", name: "`weir refusals`", work: repeating("refusals"), countsCommand: true},

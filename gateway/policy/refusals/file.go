@@ -108,16 +108,22 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 
 // storedRow is a row of a file. It points into the file's content.
 type storedRow struct {
-	cause         unique.Handle[Cause]
+	*fileCause
 	key, customer []byte
 	minutes       []byte
+}
+
+// fileCause is a cause that rows of one file share. It has the value too, which a handle would copy for each row.
+type fileCause struct {
+	Cause
+	cause unique.Handle[Cause]
 }
 
 func (r *storedRow) identity() identity { return identity{string(r.key), string(r.customer), r.cause} }
 
 // appendSpans appends the row's minutes that lie between from and to, inclusive.
 func (r *storedRow) appendSpans(spans []Span, hour, from, to Minute) []Span {
-	for d := (decoder{rest: r.minutes}); len(d.rest) > 0; {
+	for d := (decoder{content: r.minutes}); d.more(); {
 		at := hour + Minute(d.number()%60)
 		count := d.number()
 		adapted := int64(d.number())
@@ -129,7 +135,8 @@ func (r *storedRow) appendSpans(spans []Span, hour, from, to Minute) []Span {
 }
 
 type decoder struct {
-	rest      []byte
+	content   []byte
+	at        int // next byte; moving a slice instead would cost a write barrier
 	isDamaged bool
 }
 
@@ -142,16 +149,16 @@ func decode(content []byte, visit func(*storedRow)) (gateways roster, err error)
 	if crc32.ChecksumIEEE(content[:end]) != binary.BigEndian.Uint32(content[end:]) {
 		return gateways, errDamaged
 	}
-	d := decoder{rest: content[len(magic):end]}
+	d := decoder{content: content[len(magic):end]}
 	d.json(&gateways)
-	var causes []unique.Handle[Cause]
+	var causes []*fileCause
 	var row storedRow
-	for len(d.rest) > 0 {
+	for d.more() {
 		index := d.number()
 		if index == uint64(len(causes)) {
 			var cause storedCause
 			d.json(&cause)
-			causes = append(causes, unique.Make(Cause(cause)))
+			causes = append(causes, &fileCause{Cause(cause), unique.Make(Cause(cause))})
 		}
 		row.key = d.text()
 		row.customer = d.text()
@@ -159,7 +166,7 @@ func decode(content []byte, visit func(*storedRow)) (gateways roster, err error)
 		if d.isDamaged || index >= uint64(len(causes)) {
 			return gateways, errDamaged
 		}
-		row.cause = causes[index]
+		row.fileCause = causes[index]
 		visit(&row)
 	}
 	if d.isDamaged {
@@ -168,30 +175,35 @@ func decode(content []byte, visit func(*storedRow)) (gateways roster, err error)
 	return gateways, nil
 }
 
+func (d *decoder) more() bool { return d.at < len(d.content) }
+
 func (d *decoder) fail() {
-	d.rest = nil
+	d.at = len(d.content)
 	d.isDamaged = true
 }
 
 func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.rest)
+	if d.more() && d.content[d.at] < 0x80 { // Nearly all numbers have one byte.
+		d.at++
+		return uint64(d.content[d.at-1])
+	}
+	n, size := binary.Uvarint(d.content[d.at:])
 	if size <= 0 {
 		d.fail()
 		return 0
 	}
-	d.rest = d.rest[size:]
+	d.at += size
 	return n
 }
 
 func (d *decoder) text() []byte {
 	n := d.number()
-	if n > uint64(len(d.rest)) {
+	if n > uint64(len(d.content)-d.at) {
 		d.fail()
 		return nil
 	}
-	text := d.rest[:n]
-	d.rest = d.rest[n:]
-	return text
+	d.at += int(n)
+	return d.content[d.at-int(n) : d.at]
 }
 
 func (d *decoder) json(v any) {

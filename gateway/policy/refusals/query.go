@@ -75,6 +75,7 @@ func (s *Store) Find(ctx context.Context, q Query) (Answer, error) {
 		return Answer{}, err
 	}
 	scan := newScan(q)
+	var buffer bytes.Buffer
 	for _, start := range scan.order(slices.AppendSeq(s.savedHours(), maps.Keys(inMemory))) {
 		if err := ctx.Err(); err != nil {
 			return Answer{}, err
@@ -83,7 +84,7 @@ func (s *Store) Find(ctx context.Context, q Query) (Answer, error) {
 			scan.IsCut = true
 			break
 		}
-		if content, err := s.read(start, inMemory); err != nil || scan.addHour(start, content) != nil {
+		if content, err := s.read(start, inMemory, &buffer); err != nil || scan.addHour(start, content) != nil {
 			scan.Unreadable++
 		}
 	}
@@ -150,19 +151,18 @@ func (s *scan) order(hours []Minute) []Minute {
 func (s *scan) addHour(start Minute, content []byte) error {
 	s.slicer.Yield()
 	gateways, err := decode(content, func(r *storedRow) {
-		cause := r.cause.Value()
 		from, to := s.from, s.to
 		switch {
-		case len(s.Policies) > 0 && !slices.Contains(s.Policies, cause.Policy):
+		case len(s.Policies) > 0 && !slices.Contains(s.Policies, r.Policy):
 			return
-		case cause.IsRest:
+		case r.IsRest:
 			from, to = s.From, s.To
 		case s.wantsEpisodes() && !s.matches(r):
 			return
 		}
 		s.spans = r.appendSpans(s.spans[:0], start, from, to)
 		if len(s.spans) > 0 {
-			s.found.add(r.identity(), s.spans...)
+			s.found.addStored(r, s.spans)
 		}
 	})
 	if gateways.HasLoss {

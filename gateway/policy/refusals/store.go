@@ -1,6 +1,7 @@
 package refusals
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io/fs"
@@ -158,7 +159,7 @@ func (s *Store) loadOpenHours() (failure error) {
 		if h.hasFile {
 			continue
 		}
-		content, err := s.read(start, s.unsaved)
+		content, err := s.read(start, s.unsaved, new(bytes.Buffer))
 		if err != nil {
 			failure = err
 			continue
@@ -168,7 +169,7 @@ func (s *Store) loadOpenHours() (failure error) {
 		gateways, damage := decode(content, func(r *storedRow) {
 			spans = r.appendSpans(spans[:0], start, start, start+59)
 			if len(spans) > 0 {
-				h.add(r.identity(), spans...)
+				h.addStored(r, spans)
 			}
 		})
 		h.gateways.add(gateways)
@@ -180,15 +181,22 @@ func (s *Store) loadOpenHours() (failure error) {
 }
 
 // read returns the file of an hour, or nil if it has none. inMemory has the files that are newer than the disk's.
-func (s *Store) read(start Minute, inMemory map[Minute][]byte) ([]byte, error) {
+// The result is valid until buffer is used again.
+func (s *Store) read(start Minute, inMemory map[Minute][]byte, buffer *bytes.Buffer) ([]byte, error) {
 	if content := inMemory[start]; content != nil || s.dir == "" {
 		return content, nil
 	}
-	content, err := os.ReadFile(s.pathOf(start))
+	file, err := os.Open(s.pathOf(start))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
-	return content, err
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	buffer.Reset()
+	_, err = buffer.ReadFrom(file)
+	return buffer.Bytes(), err
 }
 
 func (s *Store) pathOf(start Minute) string {

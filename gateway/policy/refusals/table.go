@@ -74,6 +74,19 @@ func (t *table) add(id identity, spans ...Span) {
 		t.addToRest(id.cause, spans)
 		return
 	}
+	t.addTo(e, spans)
+}
+
+// addStored is add for a row of a file. It copies the row's key only if that has no entry.
+func (t *table) addStored(r *storedRow, spans []Span) {
+	if e := t.entries[identity{string(r.key), string(r.customer), r.cause}]; e != nil {
+		t.addTo(e, spans)
+		return
+	}
+	t.add(r.identity(), spans...)
+}
+
+func (t *table) addTo(e *entry, spans []Span) {
 	t.spans -= len(e.spans)
 	for _, s := range spans {
 		e.add(s, t.gap)
@@ -143,6 +156,10 @@ func (e *entry) add(s Span, gap Minute) {
 	for start > 0 && e.spans[start-1].Last+gap >= s.First {
 		start--
 		s = s.join(e.spans[start])
+	}
+	if end == start+1 {
+		e.spans[start] = s
+		return
 	}
 	e.spans = slices.Replace(e.spans, start, end, s)
 }

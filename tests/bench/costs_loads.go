@@ -62,7 +62,7 @@ func (s *costSide) expect(status int, url string, header http.Header, body []byt
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close() //nolint:errcheck // it is only read
+	defer resp.Body.Close()
 	if resp.StatusCode != status {
 		return fmt.Errorf("%s answered %s, not %d", url, resp.Status, status)
 	}

@@ -112,7 +112,7 @@ func (s *costSide) echoMessages() (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		defer resp.Body.Close() //nolint:errcheck // all echoes have arrived
+		defer resp.Body.Close()
 		socket, isUpgraded := resp.Body.(io.ReadWriter)
 		if !isUpgraded {
 			return 0, fmt.Errorf("the upgrade got %s", resp.Status)
@@ -147,7 +147,7 @@ func (s *costSide) streamEvents() (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		defer resp.Body.Close() //nolint:errcheck // it is only read
+		defer resp.Body.Close()
 		buffer := make([]byte, len(event))
 		count, err := s.repeat(func() error {
 			err := readExactly(resp.Body, buffer, event)

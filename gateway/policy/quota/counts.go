@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -65,7 +66,7 @@ type countID struct {
 
 // countWriter is the part of a writer that keeps the node's counts. Only the writer's goroutine uses it.
 type countWriter struct {
-	pending     map[countID][]byte
+	pending     []escrow.Saved // oldest first
 	notes       map[string][]byte
 	batch       int // counts in the last save
 	wroteOrigin bool
@@ -187,7 +188,7 @@ func (w *writer) restoreCounts(lost *int) error {
 		return err
 	})
 	if err == nil {
-		w.kept = countWriter{pending: map[countID][]byte{}, notes: map[string][]byte{}}
+		w.kept = countWriter{notes: map[string][]byte{}}
 	}
 	return err
 }
@@ -245,12 +246,16 @@ func (w *writer) saveCounts() error {
 func (w *writer) addPending(changes []escrow.Saved) {
 	c := &w.kept
 	c.batch += len(changes)
-	if len(c.pending) == 0 && len(changes) > 0 {
-		c.pending = make(map[countID][]byte, len(changes))
+	c.pending = append(c.pending, changes...)
+}
+
+// withoutReplaced drops the counts that a later one replaces. That bounds the memory while the disk fails.
+func withoutReplaced(counts []escrow.Saved) []escrow.Saved {
+	latest := make(map[countID]escrow.Saved, len(counts))
+	for _, s := range counts {
+		latest[countID{table: s.Table, key: s.Key, until: s.Until}] = s
 	}
-	for _, s := range changes {
-		c.pending[countID{table: s.Table, key: s.Key, until: s.Until}] = s.Lines
-	}
+	return slices.Collect(maps.Values(latest))
 }
 
 // writePending writes the pending counts and notes in one transaction.
@@ -262,17 +267,18 @@ func (w *writer) writePending() error {
 		l.originUnsaved = false
 	}
 	batch := make([]store.Count, 0, len(c.pending))
-	for id, lines := range c.pending {
-		keep := id.until.Add(escrow.Grace + l.retention[id.table])
+	for _, s := range c.pending {
+		keep := s.Until.Add(escrow.Grace + l.retention[s.Table])
 		batch = append(batch, store.Count{
-			KeepUntil: int64(keep), Table: id.table, Key: bytesOf(limiter.Key(id.key)), Until: int64(id.until), Lines: lines,
+			KeepUntil: int64(keep), Table: s.Table, Key: bytesOf(limiter.Key(s.Key)), Until: int64(s.Until), Lines: s.Lines,
 		})
 	}
 	l.mu.Unlock()
 	if err := w.disk(func() error { return w.store.SaveCounts(batch, c.notes) }); err != nil {
+		c.pending = withoutReplaced(c.pending)
 		return err
 	}
-	c.pending = map[countID][]byte{}
+	c.pending = nil
 	c.wroteOrigin = true
 	clear(c.notes)
 	return nil

@@ -26,18 +26,9 @@ type Count struct {
 
 // SaveCounts writes counts and named notes atomically and durably. It costs what Save does.
 func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
-	batch := make(rows, len(counts))
-	for i := range counts {
-		c := &counts[i]
-		var key [countKeySize]byte
-		binary.BigEndian.PutUint64(key[:], uint64(c.KeepUntil))
-		binary.BigEndian.PutUint64(key[8:], c.Table)
-		copy(key[16:], c.Key[:])
-		row := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(c.Lines)), uint64(c.Until))
-		batch[key] = append(row, c.Lines...)
-	}
+	batch := encodeBatch(counts)
 	err := s.update(func(tx *bbolt.Tx) error {
-		if err := putRows(tx, batch); err != nil {
+		if err := putBatch(tx, batch, len(counts)); err != nil {
 			return err
 		}
 		b, err := tx.CreateBucketIfNotExists(notesName)

@@ -24,6 +24,10 @@ const (
 	fewCounts  = 16   // They are written in place, because that costs no more.
 	manyCounts = 1000 // They share their pages, or are written seldom.
 	maxRecent  = 20   // batches
+
+	// A fold holds the pages that it changes in memory. A small file has few, and its batches repeat the same keys.
+	smallFile          = 32 << 20
+	maxRecentWhenSmall = 200
 )
 
 // rows are keys and values of the bucket "counts".
@@ -47,9 +51,28 @@ func (s *Store) update(f func(*bbolt.Tx) error) error {
 	})
 }
 
-// putRows writes a batch in the cheaper way.
-func putRows(tx *bbolt.Tx, batch rows) error {
-	if len(batch) <= fewCounts || len(batch) >= manyCounts {
+// encodeBatch returns counts as a value of the bucket "recent": each one's key, the length of its row, and the row.
+func encodeBatch(counts []Count) []byte {
+	size := 0
+	for i := range counts {
+		size += countKeySize + 4 + 8 + len(counts[i].Lines)
+	}
+	batch := make([]byte, 0, size)
+	for i := range counts {
+		c := &counts[i]
+		batch = binary.BigEndian.AppendUint64(batch, uint64(c.KeepUntil))
+		batch = binary.BigEndian.AppendUint64(batch, c.Table)
+		batch = append(batch, c.Key[:]...)
+		batch = binary.BigEndian.AppendUint32(batch, uint32(8+len(c.Lines)))
+		batch = binary.BigEndian.AppendUint64(batch, uint64(c.Until))
+		batch = append(batch, c.Lines...)
+	}
+	return batch
+}
+
+// putBatch writes a batch of so many counts in the cheaper way.
+func putBatch(tx *bbolt.Tx, batch []byte, counts int) error {
+	if counts <= fewCounts || counts >= manyCounts {
 		return fold(tx, batch)
 	}
 	b, err := tx.CreateBucketIfNotExists(recentName)
@@ -60,19 +83,22 @@ func putRows(tx *bbolt.Tx, batch rows) error {
 	if last, _ := b.Cursor().Last(); len(last) == 8 {
 		next = int64(binary.BigEndian.Uint64(last)) + 1
 	}
-	if next >= maxRecent {
+	if next >= recentLimit(tx.Size()) {
 		return fold(tx, batch)
 	}
-	var value []byte
-	for key, row := range batch {
-		value = binary.BigEndian.AppendUint32(append(value, key[:]...), uint32(len(row)))
-		value = append(value, row...)
+	return b.Put(number(next), batch)
+}
+
+// recentLimit returns how many batches a file of that size keeps before it folds them.
+func recentLimit(fileSize int64) int64 {
+	if fileSize < smallFile {
+		return maxRecentWhenSmall
 	}
-	return b.Put(number(next), value)
+	return maxRecent
 }
 
 // fold writes the recent batches and one more into the bucket "counts".
-func fold(tx *bbolt.Tx, batch rows) error {
+func fold(tx *bbolt.Tx, batch []byte) error {
 	b, err := tx.CreateBucketIfNotExists(countsName)
 	if err != nil {
 		return err
@@ -81,18 +107,18 @@ func fold(tx *bbolt.Tx, batch rows) error {
 	var slicer timeslice.Slicer
 	slicer.Yield()
 	recent := tx.Bucket(recentName)
+	latest := rows{}
 	if recent != nil {
-		earlier, err := readRecent(recent)
-		if err != nil {
+		if latest, err = readRecent(recent); err != nil {
 			return err
 		}
-		maps.Copy(earlier, batch)
-		batch = earlier
-		slicer.Yield()
 	}
-	for _, key := range batch.sortedKeys() { // bbolt is slow at inserting many keys out of order.
+	if err := latest.add(batch); err != nil {
+		return err
+	}
+	for _, key := range latest.sortedKeys() { // bbolt is slow at inserting many keys out of order.
 		slicer.Yield()
-		if err := b.Put(key[:], batch[key]); err != nil {
+		if err := b.Put(key[:], latest[key]); err != nil {
 			return err
 		}
 	}
@@ -120,22 +146,29 @@ var errRecentCut = errors.New("a batch of usage counters is incomplete")
 // readRecent returns the latest row of each key. The rows are valid during the transaction.
 func readRecent(b *bbolt.Bucket) (rows, error) {
 	all := rows{}
-	err := b.ForEach(func(_, value []byte) error {
-		for len(value) > 0 {
-			const head = countKeySize + 4
-			if len(value) < head {
-				return errRecentCut
-			}
-			end := head + int64(binary.BigEndian.Uint32(value[countKeySize:]))
-			if end > int64(len(value)) {
-				return errRecentCut
-			}
-			all[[countKeySize]byte(value)] = value[head:end]
-			value = value[end:]
-		}
-		return nil
+	var slicer timeslice.Slicer
+	err := b.ForEach(func(_, batch []byte) error {
+		slicer.Yield()
+		return all.add(batch)
 	})
 	return all, err
+}
+
+// add takes in the rows of a batch, which replace those that r has.
+func (r rows) add(batch []byte) error {
+	for len(batch) > 0 {
+		const head = countKeySize + 4
+		if len(batch) < head {
+			return errRecentCut
+		}
+		end := head + int64(binary.BigEndian.Uint32(batch[countKeySize:]))
+		if end > int64(len(batch)) {
+			return errRecentCut
+		}
+		r[[countKeySize]byte(batch)] = batch[head:end]
+		batch = batch[end:]
+	}
+	return nil
 }
 
 // foldAtClose leaves all counts where older versions find them. If that fails, they are still in the file.

@@ -55,14 +55,28 @@ func TestEveryBatchSurvivesACrash(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	want := map[byte]string{}
-	for i := range byte(2*maxRecent + 5) {
-		saveKeys(t, s, 3*i, 3*i+40, fmt.Sprint("batch ", i), want)
+	for i := range maxRecentWhenSmall + 5 {
+		first := byte(3 * (i % 70))
+		saveKeys(t, s, first, first+40, fmt.Sprint("batch ", i), want)
 		must(t, s.Save([]Change{change("p", 1, 1, 1)})) // Other transactions come between.
-		if got, wantBatches := recentBatches(t, s), int(i+1)%(maxRecent+1); got != wantBatches {
+		if got, wantBatches := recentBatches(t, s), (i+1)%(maxRecentWhenSmall+1); got != wantBatches {
 			t.Fatalf("after batch %d, %d are recent, want %d", i, got, wantBatches)
 		}
 		expectKeys(t, afterCrash(t, dir), want)
 	}
+}
+
+func TestALargeFileFoldsSooner(t *testing.T) {
+	s := open(t, t.TempDir())
+	must(t, s.SaveCounts(nil, map[string][]byte{"ballast": make([]byte, smallFile)}))
+	want := map[byte]string{}
+	for i := range maxRecent + 2 {
+		saveKeys(t, s, 0, 40, fmt.Sprint("batch ", i), want)
+	}
+	if n := recentBatches(t, s); n != 1 {
+		t.Errorf("%d batches are recent, want 1", n)
+	}
+	expectKeys(t, s, want)
 }
 
 func TestASmallBatchOrCloseFoldsTheRecentOnes(t *testing.T) {

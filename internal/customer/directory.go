@@ -40,10 +40,11 @@ type Directory struct {
 
 	incomplete atomic.Bool
 
-	// writing is held by each change. It guards the accounts' stored and keys, file, schedule and sorted. No request waits for it.
+	// writing is held by each change. It guards the accounts' stored and keys, and the next four fields. No request waits for it.
 	writing  sync.Mutex
 	file     map[string]*Customer
 	schedule schedule
+	ending   ending
 	sorted   *btree.BTreeG[*account] // accounts that Sorted yields
 
 	mu       sync.RWMutex // changes of these also hold writing
@@ -255,21 +256,6 @@ func (d *Directory) KeysOf(name string) (ids []string) {
 	d.writing.Unlock()
 	slices.Sort(ids)
 	return slices.Compact(ids)
-}
-
-// ExpiredKeys returns the keys that expired after one time and by another, in no order. It leaves out revoked keys.
-func (d *Directory) ExpiredKeys(after, by time.Time) (all []KeySpec) {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	for _, a := range d.accounts {
-		for _, k := range a.keys {
-			expired := k.terms.expires.After(after) && !k.terms.expires.After(by)
-			if expired && !k.terms.revoked && d.find(numberAt(k.hash[:])) == k {
-				all = append(all, KeySpec{ID: k.id, Customer: a.name, Expires: k.terms.expires})
-			}
-		}
-	}
-	return all
 }
 
 // FileKeys returns the sorted ids of the file's keys.

@@ -99,10 +99,12 @@ func (d *Directory) attachLocked(spec KeySpec) *key {
 		k.used.Store(former.used.Load())
 	}
 	a.keys = append(a.keys, k)
+	d.ending.addKey(k)
 	return k
 }
 
 func (d *Directory) detachLocked(k *key) {
+	delete(d.ending.keys, k)
 	a := k.owner
 	end := len(a.keys) - 1
 	moved := a.keys[end]
@@ -137,6 +139,7 @@ func (d *Directory) activateLocked(a *account) {
 	}
 	c = d.schedule.place(a, a.withCredits(c))
 	d.sortLocked(a, a.active.Load(), c)
+	d.ending.place(a, c)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.countLocked(a.active.Swap(c), -1)

@@ -37,11 +37,12 @@ type thresholdFinder struct {
 }
 
 // Thresholds returns the events that no gateway has sent.
-func (f *thresholdFinder) Thresholds(ctx context.Context, all []*customer.Customer) []customers.Notice {
+func (f *thresholdFinder) Thresholds(ctx context.Context, list func() []*customer.Customer) []customers.Notice {
 	if len(f.allowances.conf().Events.QuotaThresholds) == 0 {
 		return nil
 	}
 	var found []threshold
+	all := list()
 	quotas := f.allowances.quotas()
 	for _, name := range slices.Sorted(maps.Keys(quotas)) {
 		if q := quotas[name]; q.MayEnforce() && !f.lost.mayCorrect(q.Config()) {

@@ -56,7 +56,7 @@ type Credit interface {
 	// SharedName returns the name under which a new custom limit counts at every gateway, even during a rename of its policy.
 	SharedName(policy string) string
 	// Thresholds returns the quota.threshold events that are due and unsent. Calls don't overlap.
-	Thresholds(ctx context.Context, all []*customer.Customer) []Notice
+	Thresholds(ctx context.Context, list func() []*customer.Customer) []Notice
 }
 
 // Registry is the component.

@@ -52,10 +52,13 @@ func (n Notice) IsSentIn(state *control.State) bool {
 
 // dueNotices returns the events that are due and that no gateway has sent.
 func (a *announcer) dueNotices(ctx context.Context, now time.Time) []Notice {
-	customers := slices.DeleteFunc(slices.Collect(a.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
-	ended := append(endedLimits(customers, now), a.expiredKeys(now)...)
+	ended := append(endedLimits(a.directory.WithTemporaryLimits(), now), a.expiredKeys(now)...)
 	due := slices.DeleteFunc(ended, func(n Notice) bool { return n.IsSentIn(a.store.State()) })
-	return append(due, a.thresholds(ctx, customers)...)
+	return append(due, a.thresholds(ctx, a.listCustomers)...)
+}
+
+func (a *announcer) listCustomers() []*customer.Customer {
+	return slices.DeleteFunc(slices.Collect(a.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
 }
 
 func endedLimits(customers []*customer.Customer, now time.Time) (all []Notice) {

@@ -46,7 +46,7 @@ type announcer struct {
 	fleet      *fleet.Fleet
 	shared     func() bool // It reports whether other gateways have the same store.
 	lacksState func() string
-	thresholds func(context.Context, []*customer.Customer) []Notice
+	thresholds func(context.Context, func() []*customer.Customer) []Notice
 	sender     *sender
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"path"
 	"slices"
 	"strings"
 
@@ -41,6 +43,16 @@ func (c costs) byPackage() costs {
 		packages[packageOf(function)] += n
 	}
 	return packages
+}
+
+// byShortName drops the directories from the functions' names, so that a package that has moved keeps its entries.
+func (c costs) byShortName() costs {
+	short := costs{}
+	for function, n := range c {
+		name, _, _ := strings.Cut(function, "[")
+		short[path.Base(name)] += n
+	}
+	return short
 }
 
 // packageOf returns the import path in a name such as weir/gateway.(*Gateway).serve.
@@ -81,6 +93,7 @@ func renderInstructions(opt *options, results []instructionResult) string {
 		fmt.Fprintf(&b, "\n## %s\n", r.name)
 		writeLargest(&b, "Package", r.now.byPackage(), r.before.byPackage())
 		writeLargest(&b, "Function", r.now, r.before)
+		writeChanges(&b, r.now.own().byShortName(), r.before.own().byShortName())
 	}
 	fmt.Fprintf(&b, `
 ## Totals
@@ -106,8 +119,22 @@ func writeLargest(b *strings.Builder, title string, now, before costs) {
 	for name, n := range now {
 		larger[name] = max(larger[name], n)
 	}
-	names := slices.SortedFunc(maps.Keys(larger), func(x, y string) int {
-		return cmp.Or(cmp.Compare(larger[y], larger[x]), strings.Compare(x, y))
+	writeRanked(b, title, larger, now, before)
+}
+
+// writeChanges writes a table of the entries that differ most between the releases.
+func writeChanges(b *strings.Builder, now, before costs) {
+	change := maps.Clone(before)
+	for name, n := range now {
+		change[name] = math.Abs(n - before[name])
+	}
+	writeRanked(b, "Changed function of weir", change, now, before)
+}
+
+// writeRanked writes a table of the entries with the highest rank.
+func writeRanked(b *strings.Builder, title string, rank, now, before costs) {
+	names := slices.SortedFunc(maps.Keys(rank), func(x, y string) int {
+		return cmp.Or(cmp.Compare(rank[y], rank[x]), strings.Compare(x, y))
 	})
 	fmt.Fprintf(b, "\n| %s | Now | Before |\n|---|--:|--:|\n", title)
 	for _, name := range names[:min(len(names), listedEntries)] {

@@ -3,6 +3,7 @@
 package printable
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
 	"strings"
@@ -57,6 +58,10 @@ func JSON(text []byte) []byte {
 	var out []byte
 	done := 0
 	for at := 0; at < len(text); {
+		if len(text)-at >= 8 && isBelowDelete(binary.LittleEndian.Uint64(text[at:])) {
+			at += 8
+			continue
+		}
 		if text[at] < unicode.MaxASCII {
 			at++
 			continue
@@ -72,6 +77,12 @@ func JSON(text []byte) []byte {
 		return text
 	}
 	return append(out, text[done:]...)
+}
+
+// isBelowDelete reports whether all eight bytes of a word are below 0x7f.
+func isBelowDelete(word uint64) bool {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	return (word|(word+ones))&highs == 0
 }
 
 func appendEscape(b []byte, r rune) []byte {

@@ -43,3 +43,15 @@ func TestJSONMeansTheSame(t *testing.T) {
 		t.Errorf("%q", out.String())
 	}
 }
+
+func TestJSONFindsAHiddenCharacterAtEveryOffset(t *testing.T) {
+	for char, escape := range map[string]string{"\x7f": `\u007f`, "\u202e": `\u202e`} {
+		for offset := range 20 {
+			before := strings.Repeat("~", offset)
+			const after = "and some more text"
+			if got, want := string(JSON([]byte(before+char+after))), before+escape+after; got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	}
+}

@@ -100,7 +100,10 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	}
 
 	x.relay.AddLimits(h)
-	x.addRetryAfter(h, retryAfter)
+	if retryAfter > 0 {
+		h.AddInt("Retry-After", retryAfter)
+		x.bill.DelayReset(h, retryAfter)
+	}
 	if x.sleepsInVain(&v) {
 		h.Add("X-Should-Retry", "false")
 	}
@@ -133,14 +136,6 @@ func (x *exchange) addReason(h *http1.Head, v verdict.Verdict) {
 			reason = appendAll(reason, "; policy=", v.Limit.Quoted)
 		}
 		h.End(reason)
-	}
-}
-
-// addRetryAfter adds Retry-After, unless seconds is 0. The limits' fields must be in h already.
-func (x *exchange) addRetryAfter(h *http1.Head, seconds int64) {
-	if seconds > 0 {
-		h.AddInt("Retry-After", seconds)
-		x.bill.DelayReset(h, seconds)
 	}
 }
 
@@ -393,7 +388,8 @@ func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict 
 	}
 	x.relay.AddFields(h)
 	if retryAfter > 0 && c.Status >= http.StatusBadRequest && h.Next("retry-after", 0) < 0 {
-		x.addRetryAfter(h, retryAfter)
+		h.AddInt("Retry-After", retryAfter)
+		x.bill.DelayReset(h, retryAfter)
 	}
 	return x.reply(h, readOnly(body))
 }

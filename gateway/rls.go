@@ -354,7 +354,10 @@ func (x *exchange) chargeHits(domain *rlsDomain, isBlocked bool) verdict.Verdict
 	}
 	if domain.Headers {
 		x.bill.AddFields(&x.head)
-		x.addRetryAfter(&x.head, v.RetryAfter())
+		if seconds := v.RetryAfter(); seconds > 0 {
+			x.head.AddInt("Retry-After", seconds)
+			x.bill.DelayReset(&x.head, seconds)
+		}
 	}
 	return v
 }

@@ -38,7 +38,9 @@ func (g *Gateway) settle(x *exchange) {
 	}
 	if failed {
 		g.refusals[out.Reason].Inc()
-		g.noteShortage(x, end)
+		if out.Reason == verdict.QueueFull {
+			g.noteShortage(x, end)
+		}
 	}
 	if out.Code != grpc.NoCall && out.Code != grpc.Awaited {
 		metrics.ObserveGRPC(out.Code.Number())

@@ -142,11 +142,8 @@ func (g *Gateway) memoryHolder(inDocuments bool) string {
 	return ""
 }
 
-// noteShortage records whether a request that has ended was refused or cut for lack of memory or files.
+// noteShortage records whether a request that has ended with QueueFull was refused or cut for lack of memory or files.
 func (g *Gateway) noteShortage(x *exchange, now mono.Time) {
-	if x.relay.Reason != verdict.QueueFull {
-		return
-	}
 	switch x.relay.Cause {
 	case verdict.ShortOfFiles:
 		g.shortages.Note(shortage.Files, now, g.fileHolder)

@@ -305,9 +305,9 @@ func (p *policy) tally(shadow bool, now mono.Time) Tally {
 // addressNoticeFor is how long Tally.Omitted outlasts a refusal.
 const addressNoticeFor = 10 * time.Minute
 
-// noteRefusedAddress remembers a refusal by a quota that has counted the request by address. It does not allocate.
+// noteRefusedAddress remembers the refusal of a request that was counted by address, if a quota refused it. It does not allocate.
 func (u *use) noteRefusedAddress() {
-	if u.omitted != 0 && !u.v.soft && u.p.Algorithm == "quota" {
+	if !u.v.soft && u.p.Algorithm == "quota" {
 		u.p.addressRefusedFor.Store(u.omitted)
 		u.p.addressRefusedAt.Store(int64(mono.Now()))
 	}

@@ -295,7 +295,9 @@ func (b *Bill) countDecisions(ds []limiter.Decision, refused int) {
 		case u.objected:
 		case i == refused || counts && u.onlyReports() && !ds[i].OK:
 			u.cell().Refused()
-			u.noteRefusedAddress()
+			if u.omitted != 0 {
+				u.noteRefusedAddress()
+			}
 		case counts:
 			u.cell().Allowed()
 		}

@@ -258,10 +258,13 @@ func (vs *values) find(at int) *value {
 
 // markValues marks the new values of an admitted request. Unless final is set, it leaves out those that wait for their response.
 func (b *Bill) markValues(final bool) {
-	vs := &b.values
-	if !vs.granted {
-		return
+	if b.values.granted { // Few requests have any, so this test is inlined.
+		b.markGrantedValues(final)
 	}
+}
+
+func (b *Bill) markGrantedValues(final bool) {
+	vs := &b.values
 	isDue := func(v *value) bool { return final || b.uses[v.at].p.settle == nil }
 
 	// All marks are asked for before the first wait, so they share a round trip.

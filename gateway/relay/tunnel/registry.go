@@ -57,6 +57,9 @@ func (e Ending) Reason() string { return endings[e].reason }
 
 // IsRoutine reports whether the gateway has ended a healthy stream on purpose, and expects its client to reconnect.
 func (e Ending) IsRoutine() bool {
+	if e == NotEnded {
+		return false
+	}
 	return e == Lifetime || e == Shutdown || e == Reload || e == Removed || e == Drained
 }
 

@@ -99,13 +99,15 @@ func (c *Claim) HitOverallLimit() bool {
 // Close gives back all bytes.
 func (c *Claim) Close() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	for kind := range c.held {
-		if n := c.held[kind]; n != 0 {
-			c.account.add(kind, -n)
+	if c.held != [kinds]int64{} {
+		for kind, n := range c.held {
+			if n != 0 {
+				c.account.add(kind, -n)
+			}
 		}
+		c.held = [kinds]int64{}
 	}
 	c.account = nil
-	c.held = [kinds]int64{}
 	c.denied = [kinds]bool{}
+	c.mu.Unlock()
 }

@@ -36,19 +36,22 @@ func countsOf(r usage.Row) counts {
 // usageEvents splits a minute's sum by payer. The same record always gives the same events. If nothing but Recent can
 // show them, it leaves out those that Recent would drop at once.
 func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
+	var first usage.Payer
+	if len(minute.Rows) > keptPerType && !s.exportsUsage() {
+		first = firstKeptPayer(minute.Rows)
+	}
 	var sums usage.Adder
 	for _, row := range minute.Rows {
 		row.Payer, _ = row.Payer.CutPlan()
-		sums.Add(row)
+		if row.Payer >= first {
+			sums.Add(row)
+		}
 	}
 	byPayer := map[usage.Payer][]usage.Row{}
 	for _, row := range sums.Rows() {
 		byPayer[row.Payer] = append(byPayer[row.Payer], row)
 	}
 	payers := slices.Sorted(maps.Keys(byPayer))
-	if len(payers) > keptPerType && !s.exportsUsage() {
-		payers = payers[len(payers)-keptPerType:]
-	}
 	for _, payer := range payers {
 		rows := byPayer[payer]
 		slices.SortFunc(rows, func(a, b usage.Row) int {
@@ -70,6 +73,20 @@ func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
 		}
 	}
 	return all
+}
+
+// firstKeptPayer returns the lowest payer whose event Recent would keep.
+func firstKeptPayer(rows []usage.Row) usage.Payer {
+	payers := make([]usage.Payer, len(rows))
+	for i := range rows {
+		payers[i], _ = rows[i].Payer.CutPlan()
+	}
+	slices.Sort(payers)
+	payers = slices.Compact(payers)
+	if len(payers) <= keptPerType {
+		return ""
+	}
+	return payers[len(payers)-keptPerType]
 }
 
 // exportsUsage reports whether a sink or the log takes usage events.

@@ -50,6 +50,8 @@ func New(pool *config.Pool, dial *upstream.Dial) (*Check, error) {
 	active := &pool.Health.Active
 	if active.Scheme == "http" {
 		dial = dial.Plain()
+	} else if active.Port != 0 && active.GRPC == nil { // A management port often has no HTTP/2.
+		dial = dial.AllowingHTTP1()
 	}
 	c := &Check{pool: pool, dial: dial.ForProbes(), expect: expect, method: http.MethodGet, fields: fieldsOf(active)}
 	if active.GRPC != nil {

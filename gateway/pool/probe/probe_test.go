@@ -285,3 +285,18 @@ func TestEachProbeClosesItsConnection(t *testing.T) {
 		}
 	}
 }
+
+// A management port may have the service's certificate, but no HTTP/2. The service's own port must have it, as requests need it.
+func TestProbeOfAnH2PoolAcceptsHTTP1OnAnotherPort(t *testing.T) {
+	management := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer management.Close()
+	const protocol = "h2, tls: {enabled: true, insecure_skip_verify: true}"
+	address := management.Listener.Addr().String()
+	_, port, _ := net.SplitHostPort(address)
+	if err := run(t, protocol, "127.0.0.1:1", "path: /up, port: "+port); err != nil {
+		t.Errorf("on another port: %v", err)
+	}
+	if err := run(t, protocol, address, "path: /up"); err == nil {
+		t.Error("an endpoint without HTTP/2 passed on its own port")
+	}
+}

@@ -9,6 +9,17 @@ func (d *Dial) ForProbes() *Dial {
 	return &brief
 }
 
+// AllowingHTTP1 returns a copy of d that lets the server choose HTTP/1.1 during the TLS handshake.
+func (d *Dial) AllowingHTTP1() *Dial {
+	lenient := *d
+	if d.protocol == "h2" && d.tls != nil {
+		lenient.protocol = "auto"
+		lenient.tls = d.tls.Clone()
+		lenient.tls.NextProtos = []string{"h2", "http/1.1"}
+	}
+	return &lenient
+}
+
 // Open returns a new connection for one exchange, which must end with Release(false). ctx replaces the dial timeout.
 // name is the endpoint as configured, and address is where to connect.
 func (d *Dial) Open(ctx context.Context, name, address string) (*Conn, error) {

@@ -24,6 +24,7 @@ func TestDatabases(t *testing.T) {
 		"restore in sections": restoreInSections,
 		"views":               viewsSumOverPlans,
 		"lookup":              lookupByIndex,
+		"failing index":       failingIndex,
 		"older dump":          olderDump,
 		"unfinished import":   unfinishedImport,
 		"script":              script,

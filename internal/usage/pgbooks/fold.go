@@ -18,6 +18,7 @@ const (
 )
 
 // Fold implements usage.Books. It deletes one period in each transaction, so records get through meanwhile and an interrupted call loses no work.
+// Then it adds any missing indexes.
 func (b *Books) Fold(ctx context.Context, now time.Time) error {
 	x, _, err := index(ctx, b.writer, time.Time{}, now)
 	if err != nil {
@@ -34,5 +35,5 @@ func (b *Books) Fold(ctx context.Context, now time.Time) error {
 			return err
 		}
 	}
-	return nil
+	return addIndexes(ctx, b.writer)
 }

@@ -8,13 +8,41 @@ import (
 	"weir/internal/usage"
 )
 
-// A lookup has the same result with and without the index, which a gateway may lack the right to create.
-func lookupByIndex(s site) {
+// withoutIndexes creates the tables as 0.9.0 did.
+func (s site) withoutIndexes() {
 	for _, step := range steps {
 		if !step.onlyIndex {
 			s.db.SQL(strings.Join(step.statements, ";"))
 		}
 	}
+}
+
+// The trigger stands for anything that stops the build of an index, such as statement_timeout or a long VACUUM.
+func failingIndex(s site) {
+	s.withoutIndexes()
+	s.db.SQL(`CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE query_canceled; END';
+		CREATE EVENT TRIGGER refuse ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION refuse()`)
+	b := s.open(s.db.DSN)
+	s.take(b, "")
+	day := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	if err := b.Fold(s.Context(), day); err == nil || !strings.Contains(err.Error(), "weir usage migrations") {
+		s.Errorf("got %v, want an error that says how to add the index", err)
+	}
+	s.take(b, "")
+	s.holds("public", "2")
+
+	s.db.SQL("DROP EVENT TRIGGER refuse")
+	if err := b.Fold(s.Context(), day); err != nil {
+		s.Fatal(err)
+	}
+	if got := s.db.SQL("SELECT count(*) FROM pg_indexes WHERE indexname = 'weir_usage_payers_dimensions'"); got != "1" {
+		s.Errorf("%s indexes after the next fold, want 1", got)
+	}
+}
+
+// A lookup has the same result with and without the index, which a gateway may lack the right to create.
+func lookupByIndex(s site) {
+	s.withoutIndexes()
 	s.db.SQL("CREATE USER looker; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO looker")
 	b := s.open(s.db.DSN + "&user=looker")
 	day := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
@@ -48,7 +76,10 @@ func lookupByIndex(s site) {
 		}
 	}
 	check()
-	if _, err := s.open(s.db.DSN).ID(s.Context()); err != nil { // the owner adds the index
+	if err := b.Fold(s.Context(), day); err != nil {
+		s.Errorf("a gateway that may not add the index: %v", err)
+	}
+	if err := s.open(s.db.DSN).Fold(s.Context(), day); err != nil { // the owner adds the index
 		s.Fatal(err)
 	}
 	s.db.SQL("ANALYZE")

@@ -172,16 +172,13 @@ func (c *contents) command() string {
 }
 
 // apply runs the steps that the schema lacks, each in a transaction. It ignores additions that this gateway does not know.
+// It leaves the indexes to addIndexes.
 func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 	for _, s := range steps {
-		var statements []postgres.Statement
-		for _, text := range c.due(s) {
-			statements = append(statements, sql(text))
-		}
-		if statements == nil {
+		if s.onlyIndex {
 			continue
 		}
-		err := write(ctx, db, statements...)
+		err := c.run(ctx, db, s)
 		if postgres.Code(err) == postgres.InsufficientPrivilege {
 			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: ask the tables' owner to run %s", s.name, err, c.command()))
 		}
@@ -190,6 +187,35 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 		}
 	}
 	return nil
+}
+
+// addIndexes builds the optional indexes. That can take long or fail in a large table, so records and reports don't depend on it.
+func addIndexes(ctx context.Context, db *postgres.DB) error {
+	found, err := inspect(ctx, db)
+	if err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if !s.onlyIndex {
+			continue
+		}
+		if err := found.run(ctx, db, s); err != nil {
+			return fmt.Errorf("adding the optional index %s: %w: to add it by hand, run %s", s.name, err, found.command())
+		}
+	}
+	return nil
+}
+
+// run does what is left of a step, in one transaction.
+func (c *contents) run(ctx context.Context, db *postgres.DB, s step) error {
+	var statements []postgres.Statement
+	for _, text := range c.due(s) {
+		statements = append(statements, sql(text))
+	}
+	if statements == nil {
+		return nil
+	}
+	return write(ctx, db, statements...)
 }
 
 // awaitsOwner reports whether a step is left out because the gateway neither needs it nor has the right to run it.

@@ -52,8 +52,10 @@ func TestCountsWaitForAFullDisk(t *testing.T) {
 		}
 		k, table := start()
 		disk.full.Store(true)
-		table.Take(request, new(escrow.Result))
-		time.Sleep(time.Second)
+		for range 3 { // Each count replaces one that is still waiting.
+			table.Take(request, new(escrow.Result))
+			time.Sleep(time.Second)
+		}
 		if why := k.Trouble(mono.Now()); !strings.Contains(why, "no space left") {
 			t.Errorf("trouble with a full disk: %q", why)
 		}
@@ -65,8 +67,8 @@ func TestCountsWaitForAFullDisk(t *testing.T) {
 
 		k, table = start()
 		defer k.Close(t.Context())
-		if used := table.Peek(request).Used; used != 3 {
-			t.Errorf("%d units after a restart, want 3", used)
+		if used := table.Peek(request).Used; used != 9 {
+			t.Errorf("%d units after a restart, want 9", used)
 		}
 	})
 }

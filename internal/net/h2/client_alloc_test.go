@@ -1,6 +1,7 @@
 package h2
 
 import (
+	"hash/maphash"
 	"net"
 	"testing"
 	"time"
@@ -46,6 +47,11 @@ func caller(t testing.TB) (once func() error) {
 	p := newFar(t, clientOptions())
 	var e encoder
 	e.reset()
+	// With one seed in 64, the two fields displace each other and never enter the table. Decoding them then allocates.
+	slot := func(field string) uint64 { return maphash.String(e.seed, field) % uint64(len(e.seen)) }
+	for slot("content-type"+"application/grpc") == slot("grpc-status"+"0") {
+		e.reset()
+	}
 	frame := func(b []byte, kind FrameType, flags uint8, fields ...string) []byte {
 		at := len(b)
 		b = appendHeader(b, 0, kind, flags, 1)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,6 +131,9 @@ func TestAccessLogHasTheLimitAndTheShadowPolicies(t *testing.T) {
 	log, err := os.ReadFile(filepath.Join(w.Dir, "access.log"))
 	harness.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+	slices.SortFunc(lines, func(a, b string) int { // Cores write their lines apart, so the 429 may come first.
+		return strings.Count(a, `"status":429`) - strings.Count(b, `"status":429`)
+	})
 	if len(lines) != 2 || !strings.Contains(lines[0], `"shadow":["tried"]`) || strings.Contains(lines[0], `"limit"`) ||
 		!strings.Contains(lines[1], `"policy":"local","limit":3,"limit_window":"24h"`) {
 		t.Errorf("want one line for the shadow policy, and one with the limit of the 429, got:\n%s", log)

@@ -32,7 +32,7 @@ func TestOTLPExporterDeliversEveryBatchThroughALimit(t *testing.T) {
 	server := grpc.NewServer()
 	received := new(traceCollector)
 	collector.RegisterTraceServiceServer(server, received)
-	go server.Serve(ln) //nolint:errcheck // It ends with Stop.
+	go server.Serve(ln)
 	t.Cleanup(server.Stop)
 
 	conn, _ := dialThrough(t, "", "policies: [{name: ingest, limit: 1, window: 1s}]", "", &peer{address: ln.Addr().String()})

@@ -65,9 +65,9 @@ type fixture struct {
 // noCredit is the Credit of customers without top-ups. Package credit tests both components together.
 type noCredit struct{}
 
-func (noCredit) Record(*api.Call, string, *customer.Customer) []string     { return nil }
-func (noCredit) Doubts(*customer.Customer, time.Time) []string             { return nil }
-func (noCredit) SharedName(policy string) string                           { return policy }
+func (noCredit) Record(*api.Call, string, *customer.Customer) []string            { return nil }
+func (noCredit) Doubts(*customer.Customer, time.Time) []string                    { return nil }
+func (noCredit) SharedName(policy string) string                                  { return policy }
 func (noCredit) Thresholds(context.Context, func() []*customer.Customer) []Notice { return nil }
 
 func (noCredit) Describe(context.Context, *control.State, *customer.Customer, *api.CustomerDetails) {}

@@ -7,6 +7,7 @@ func (k *checker) checkSafety() {
 	k.checkClusterIsReachable()
 	k.checkPayerPrivacy()
 	k.checkRights()
+	k.checkModelLimits()
 	if !k.c.HasGeneratedRoutes {
 		k.checkBypasses()
 	}

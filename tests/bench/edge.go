@@ -237,7 +237,7 @@ In some rows, weir does more work than the other proxies:
   messages and save their counts. The row adds up the CPU of all three. The other proxies run alone, with a local limit. Its rounds
   last %s, without restarts, and it is exempt from the limit on noise. Much of that work is periodic, so it costs less per request at
   [higher rates](../sizing.md).
-- With shared permits, only weir limits concurrency. It runs as a cluster of one gateway.
+- With shared permits, only weir limits concurrency. It runs as a cluster of one gateway, which shares the rate limit too.
 - With a json: dimension, only weir parses the body.
 
 Versions:

@@ -52,6 +52,7 @@ policies:
 {{- end}}
 {{- if .Shared}}
 cluster: {enabled: true, bind: "127.0.0.1:0"}
+default_scope: cluster # the default, but not that of 0.9.0, which must do the same work
 backpressure: {signals: {cpu: "off"}, concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant, share: time}}
 {{- end}}
 telemetry:

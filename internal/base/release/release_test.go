@@ -34,8 +34,8 @@ func TestChangelogNumbersEachRelease(t *testing.T) {
 	changelog := read(t, root+"CHANGELOG.md")
 	commits := regexp.MustCompile(`(?m)^RELEASES = (.*)`).FindStringSubmatch(read(t, root+"Makefile"))[1]
 	for commit := range strings.FieldsSeq(commits) {
-		if !regexp.MustCompile(`(?m)^## \d+\.\d+\.\d+ \(` + commit + `, `).MatchString(changelog) {
-			t.Errorf("the changelog has no heading with the number of release %s", commit)
+		if !regexp.MustCompile(`(?m)^(##|-) \d+\.\d+\.\d+ \(` + commit + `, `).MatchString(changelog) {
+			t.Errorf("the changelog has no heading or list item with the number of release %s", commit)
 		}
 	}
 	if heading := "\n## " + strings.TrimSuffix(Version, "-dev") + " ("; !strings.Contains(changelog, heading) {

@@ -38,7 +38,17 @@ func coresMethod(opt *options, available int) string {
 	return fmt.Sprintf(`## Method
 
 This machine has %d cores. Each figure is the median of %d × %s, with %d requests in flight for each core, up to %d.
-docs/bench/cores.md describes the method, and how to read the tables.
+
+Each gateway runs alone on the stated number of cores, taken from one half of the machine. The load generators and the upstream share the
+other half, so a machine needs four cores to show any scaling. A gateway gets second hardware threads only when it has all physical cores of its half.
+
+Both gateways limit each client and add the same headers. In the fleet, weir also shares a sliding window and the pool's permits with
+two idle peers, which run on the load's cores. nginx runs alone there, with its local limit. For gRPC, each generator is one client.
+
+Scaling is the rate divided by that of the first row. A row that the load generator limits is a lower bound. "Waiting" means that
+neither side was 90%% busy: look for a lock, or for other work on the machine.
+
+To choose the rows, add `+"`"+`BENCHFLAGS="-cores 1,8,24 -scenarios get,grpc"`+"`"+`.
 
 - %s
 - %s

@@ -36,7 +36,7 @@ const (
 
 	// These tests, at their full size, are the fleet suite. The blackbox suite has the fleet's other mechanisms.
 	fleetTests = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease|` +
-		`LongUpgradeSharesUnscopedLimits|AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
+		`LongUpgrade(Steps|SharesUnscopedLimits)|AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`
 
 	// The fleet suite runs these seeds of this test, and the long suite the first 30.

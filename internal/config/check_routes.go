@@ -52,6 +52,20 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkCORS(r, path+".cors")
 }
 
+// checkMirrorShares refuses a mirror without a share. Copying nothing would defeat it, and copying everything by default would
+// begin to repeat a running gateway's writes after an upgrade.
+func (k *checker) checkMirrorShares() {
+	for i := range k.c.Routes {
+		m := &k.c.Routes[i].Mirror
+		if m.Pool == "" {
+			continue
+		}
+		if path := fmt.Sprintf("routes[%d].mirror.percent", i); !k.given(path) {
+			k.fault(path, "is missing, so no request is copied to the pool %s; add `percent: 100%%`, or `percent: 0%%` if that is intended", m.Pool)
+		}
+	}
+}
+
 const maxMirrors = 16
 
 func (k *checker) checkMirrors(r *Route, path string) {

@@ -1,13 +1,14 @@
 package config
 
-// checkSafety refuses a configuration that would run, but would admit or reveal more than it seems to. It needs one without
-// other faults. Each message says how to close the hole, and how to declare that it is meant.
+// checkSafety refuses a configuration that would run, but would admit, reveal or lose more than it seems to. It needs one
+// without other faults. Each message says how to close the hole, and how to declare that it is meant.
 func (k *checker) checkSafety() {
 	k.checkProtections()
 	k.checkClusterIsReachable()
 	k.checkPayerPrivacy()
 	k.checkRights()
 	k.checkModelLimits()
+	k.checkMirrorShares()
 	if !k.c.HasGeneratedRoutes {
 		k.checkBypasses()
 	}

@@ -57,6 +57,19 @@ func (f folder) mustLoadWithHoles(t *testing.T) *Config {
 	return c
 }
 
+func TestMirrorNeedsAShare(t *testing.T) {
+	const pools = "pools: [{name: app, demo: {}}, {name: next, demo: {}}]\n"
+	route := func(keys string) string { return pools + "routes: [{name: a, pool: app, " + keys + "}]\n" }
+	const want = "no request is copied to the pool next"
+	refusesUntil(t, route("mirror: {pool: next, @}"), want, "percent: 100%", "percent: 0%")
+	refusesUntil(t, route("mirror: {pool: next, percent: null}"), want)
+	warnsNot(t, route("mirrors: [{pool: next}]"))
+	warnsNot(t, route(`mirror: {pool: ""}`))
+
+	refusesUntil(t, route("use: [copied]")+"route_settings: {copied: {mirror: {pool: next, @}}}", want, "percent: 100%")
+	warnsNot(t, route("use: [copied], mirror: {pool: next}")+"route_settings: {copied: {mirror: {percent: 5%}}}")
+}
+
 func TestOnlyAnEarlierOrGeneratedFileMayHaveHoles(t *testing.T) {
 	text := []byte(doorBase + "routes: [{name: all, pool: p}, {name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]")
 	if _, err := (Source{Name: "a", Text: text}).Load(); err == nil {

@@ -132,7 +132,7 @@ pools:
   - {name: http1, endpoints: [{address: "@up"}]}
   - {name: h2c, protocol: h2c, endpoints: [{address: "@up"}]}
 routes:
-  - {name: http1, match: {path: /http1}, pool: http1, mirror: {pool: h2c}}
+  - {name: http1, match: {path: /http1}, pool: http1, mirror: {pool: h2c, percent: 100%}}
   - {name: h2c, match: {path: /h2c}, pool: h2c}
   - {name: forward, respond: {body: ok}, auth: {require: [forward], forward: {url: "http://@up/"}}}
 `, map[string]string{"up": up})

@@ -52,7 +52,7 @@ listeners:                      # addresses that accept requests
     redirect_https: false       # redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS
     redirect_port: 443          # the port to redirect to
     #decide: nginx              # return decisions instead of proxying: nginx | ingress-nginx | traefik | caddy | check (docs/forward-auth.md) | rls (docs/rls.md)
-    #refuse_preflights: false   # if true, forward auth requires a credential for CORS preflights too. Use it when the proxy handles preflights itself
+    #refuse_preflights: false   # if true, forward auth requires a credential for CORS preflights too. Required if a route has auth and cors
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these addresses get 403, even if allow includes them
     #virtual_hosts:             # host names with their own certificates; the listener then uses no others (docs/tls.md)
@@ -152,7 +152,7 @@ jwt:                            # JWT verification for jwt: dimensions; requires
   refresh: 5m                   # how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often
   secret: ""                    # shared secret for HS256 to HS512, at least 32 characters; use file:/run/secrets/jwt or ${VAR} instead of writing it here
   #issuer: https://login.example.com # required value of the iss claim; default: any
-  #audience: https://api.example.com # required value of the aud claim
+  #audience: https://api.example.com # required value of the aud claim; public keys need it
   #any_audience: false          # if true, public keys need no audience, and tokens for other APIs are accepted too
   #headers: [{name: X-Api-Key, value: "${JWKS_KEY}"}] # headers sent to jwks_url
   token_file: ""                # file containing a bearer token for jwks_url; it is read for each request
@@ -173,7 +173,7 @@ jwt:                            # JWT verification for jwt: dimensions; requires
 #      tenants: []              # accepted tenant IDs, for an issuer that contains {tenantid}
 #      customer: sub            # the claim that identifies the customer
 #      prefix: login/           # prefix added to the customer claim, so that one issuer can't impersonate another issuer's customers
-#      shares_customers: false  # set to true if this issuer intentionally shares customers with another issuer; this silences the warning
+#      shares_customers: false  # if true, this issuer may name the same customers as another issuer, so it needs no prefix
 #      jwks_url: ""             # instead of discovery: jwks_url, jwks_file or secret, as under jwt
 #      jwks_file: ""
 #      secret: ""
@@ -228,7 +228,7 @@ pools:                          # groups of endpoints that serve requests
   #      fall: 3                # consecutive failed probes needed to mark an endpoint unhealthy
   #      expect: 200-399        # status codes that count as healthy, such as 200, 200-399 or 200,204
   #    passive:                 # ejects endpoints that fail real requests
-  #      consecutive_failures: 5 # consecutive failures that eject an endpoint; 0 disables it. Failures are connection errors, timeouts, 502-504, and gRPC's unavailable and deadline exceeded
+  #      consecutive_failures: 5 # consecutive failures that eject an endpoint; 0 disables it. Failures are connection errors, and the server errors and timeouts that other endpoints don't have
   #      error_rate: 50%        # error rate over the last 10 seconds at which an endpoint is ejected; 0% disables it
   #      min_requests: 20       # requests needed before error_rate applies
   #      eject: 5s              # ejection time; doubles with each consecutive ejection, up to 10 times this value
@@ -417,7 +417,7 @@ routes:                         # the first match wins; weir explain shows which
       set: []
       add: []
       remove: [server]
-      #json:                    # an invalid, oversized or compressed body becomes a 502: nothing passes unchanged
+      #json:                    # an invalid, oversized or compressed body becomes a 502, or is dropped from an error response
       #  remove: [user.password]
     cache:                      # in-memory response cache (RFC 9111); a hit counts against limits but does not use a permit
       enabled: false
@@ -441,7 +441,7 @@ routes:                         # the first match wins; weir explain shows which
       level: fast               # compression level; small produces about 10% less output than fast, but uses two to three times the CPU
     mirror:                     # copies requests to another pool and discards its responses; bodies over 16 KiB are not copied
       pool: ""
-      percent: 0%               # percentage of requests that are copied
+      percent: 0%               # percentage of requests that are copied; required with pool
     #mirrors:                   # up to 16 mirrors; an alternative to mirror
     #  - pool: echo-next
     #    percent: 12.5%         # default: 100%
@@ -456,7 +456,7 @@ routes:                         # the first match wins; weir explain shows which
     #preemptible: true          # the route's newest request is cancelled when one of higher priority finds the pool full
     stream:                     # time limits for WebSockets, other tunnels, event streams and responses of unknown length
       #idle_timeout: 5m         # how long a stream can be idle. Overrides the listener's limits.idle_timeout for tunnels and the pool's timeout.idle for responses; 0s means no limit
-      max_lifetime: 0s          # after this, WebSockets close with 1001 and event streams end, so clients reconnect. Other streams are cut; 0s means no limit
+      max_lifetime: 0s          # after this, WebSockets close with 1001, and event and gRPC streams end, so clients reconnect. Other streams are cut; 0s means no limit
     #body: 1GiB                 # maximum request body size, which overrides the listener's limit; 0 means no limit
     #body_min_rate: 0           # these three keys override the listener's limits
     #body_grace: 5m
@@ -540,7 +540,7 @@ policies:                       # limits; a request is charged to every policy t
     limit: 1000                 # units per window, 1 to 10^15 (sliding_window: 10^9)
     window: 1s                  # 1ms to 8760h
     burst: 2000                 # bucket size, in units or as a percentage of the parent's; defaults to limit. Applies to token_bucket, leaky_bucket and adaptive
-    scope: local                # local (per gateway) | cluster (shared; local if clustering is off) | strict (exact; requires redis)
+    #scope: local               # local (per gateway) | cluster (shared; the default in a cluster) | strict (shared through redis)
     #on_outage: cluster         # for scope: strict while Redis is down: cluster | local | open | closed
     routes: []
     #when: request.method != "GET" # CEL condition; the policy applies only to requests that meet it
@@ -740,7 +740,7 @@ control:                        # the control store, which saves changes made th
 
 usage:                          # the usage store, which records each customer's usage
   enabled: true
-  #by: [tenant]                 # dimensions that identify the billing account; default: [customer] with plans or API keys
+  #by: [tenant]                 # dimensions that identify the billing account; default: [customer] with plans, API keys, or prices and auth
   units: ""                     # policy whose cost determines a request's billed units; default: the highest cost among the request's policies, or 1
   timezone: UTC                 # time zone for the usage store's hours, days and months
   #postgres: "${USAGE_DSN}"     # default: a file in data_dir
@@ -903,4 +903,4 @@ headers:                        # response headers that tell clients about limit
 #error_pages: [{status: [429, 503], file: busy.html}] # pages that browsers get with the gateway's own errors
 
 shutdown_delay: auto            # how long to keep serving after SIGTERM while reporting not ready; auto is 5s in a Kubernetes pod and 0s elsewhere
-shutdown_timeout: 30s           # how long to wait for in-flight requests after SIGTERM
+shutdown_timeout: auto          # how long to wait for in-flight requests after SIGTERM; auto is 30s, or the longest timeout of a route with api

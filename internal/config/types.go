@@ -35,7 +35,7 @@ type Config struct {
 	Switches        []Switch      `yaml:"switches" doc:"feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header"`
 	Cache           Cache         `yaml:"cache" doc:"settings for the in-memory response cache, which is shared by all routes that enable caching"`
 	Compress        Compress      `yaml:"compress" doc:"memory limit for response compression, shared by all routes that enable compression"`
-	Cluster         Cluster       `yaml:"cluster" doc:"connects gateways so that they can share limits whose scope is 'cluster'"`
+	Cluster         Cluster       `yaml:"cluster" doc:"connects gateways so that they share their limits; requires 'enabled'"`
 	Control         Control       `yaml:"control" doc:"the control store, which saves changes made through the API; default: control.db in data_dir, for this gateway only"`
 	Usage           Usage         `yaml:"usage" doc:"the usage store, which records each customer's usage"`
 	Analytics       Analytics     `yaml:"analytics" doc:"anomaly detection and forecasts based on recorded usage"`
@@ -168,12 +168,12 @@ type Certificate struct {
 // ClientAuth configures client certificates.
 type ClientAuth struct {
 	Mode string `yaml:"mode" default:"none" enum:"none,request,require,unverified" opens:"clients need no certificate" doc:"with 'request', weir verifies a client certificate if one is sent; with 'require', weir also refuses clients that don't send one. With 'unverified', weir asks for a certificate, accepts every client, and ignores a certificate that 'ca' doesn't verify"`
-	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates"`
+	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates; requires 'mode'"`
 }
 
 // PoolTLS is TLS towards endpoints.
 type PoolTLS struct {
-	Enabled            bool   `yaml:"enabled" doc:"if true, weir connects to the endpoints over TLS"`
+	Enabled            bool   `yaml:"enabled" doc:"if true, weir connects to the endpoints over TLS. A 'tls' section or an endpoint on port 443 requires this key"`
 	CA                 string `yaml:"ca" doc:"trusted CA certificates (PEM file); default: the system roots"`
 	ServerName         string `yaml:"server_name" doc:"server name to send (SNI) and verify; default: the endpoint's host"`
 	InsecureSkipVerify bool   `yaml:"insecure_skip_verify" doc:"if true, weir accepts any certificate from the endpoints; use only for testing"`
@@ -287,7 +287,7 @@ type Log struct {
 
 // Cluster is the fleet that this gateway belongs to.
 type Cluster struct {
-	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster and share the limits of policies whose scope is 'cluster'"`
+	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster, and share their limits unless a scope says otherwise"`
 	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing this setting requires a restart"`
 	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing this setting requires a restart"`
 	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: the 'bind' address. If that is a wildcard, it is the machine's address on the route to 'join', or else a private one. Changing this setting requires a restart"`

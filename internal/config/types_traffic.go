@@ -228,7 +228,7 @@ type CORS struct {
 // Stream bounds long-lived responses and tunnels.
 type Stream struct {
 	IdleTimeout *Duration `yaml:"idle_timeout" doc:"how long a stream can be idle. Overrides the listener's limits.idle_timeout for tunnels and the pool's timeout.idle for responses; 0s means no limit"`
-	MaxLifetime Duration  `yaml:"max_lifetime" default:"0s" doc:"maximum stream duration, after which WebSockets close with 1001 and event streams end so that clients reconnect. Other streams, such as a POST response, are aborted; 0s means no limit"`
+	MaxLifetime Duration  `yaml:"max_lifetime" default:"0s" doc:"maximum stream duration, after which WebSockets close with 1001, event streams end and gRPC streams get UNAVAILABLE, so that clients reconnect. Other streams, such as a POST response, are aborted; 0s means no limit"`
 }
 
 // Match holds a route's conditions. A request must meet all of them.
@@ -280,7 +280,7 @@ type HeaderChanges struct {
 
 // Respond is a fixed response. In a demo pool it replaces the echo. In a fallback, a Status of 0 keeps that of the refusal.
 type Respond struct {
-	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code"`
+	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code; in a fallback, the default is the status of the refusal"`
 	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to 'file'"`
 	File    string        `yaml:"file" doc:"file containing the response body, reloaded when it changes; at most 1MiB. Its extension determines the content type, unless a header sets one"`
 	Headers []HeaderValue `yaml:"headers" doc:"response headers"`
@@ -315,7 +315,7 @@ type Rewrite struct {
 	ForwardPrefix bool `yaml:"forward_prefix" sparse:"view" doc:"if true, send the stripped prefix in X-Forwarded-Prefix"`
 	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo the 'strip_prefix', 'prefix' and 'host' rewrites in the Location header of responses, and the prefixes in a cookie's Path. A redirect to the client's host also gets the client's port instead of the endpoint's, and https on an HTTPS site"`
 
-	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"whether access checks use the original or the rewritten path. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. With client_path, this route may reach paths that other routes protect. Default: client_path, with a warning if this route could bypass another route's controls"`
+	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"whether access checks use the original or the rewritten path. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. With client_path, this route may reach paths that other routes protect. If it is omitted, client_path applies, but a rewrite that skips another route's access controls is an error"`
 }
 
 // Transform changes header fields: remove, then set, then add; and JSON bodies.
@@ -336,7 +336,7 @@ type HeaderValue struct {
 // 16 KiB, or chunked and still coming) are not copied.
 type Mirror struct {
 	Pool    string  `yaml:"pool" doc:"name of the pool"`
-	Percent Percent `yaml:"percent" default:"0%" doc:"percentage of requests that are copied"`
+	Percent Percent `yaml:"percent" default:"0%" doc:"percentage of requests that are copied; required if 'pool' is set"`
 }
 
 // MirrorEntry is one of a route's several mirrors. It differs from Mirror only in its default.

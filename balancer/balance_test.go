@@ -52,7 +52,7 @@ func TestWeightedIsExactAndSmooth(t *testing.T) {
 }
 
 func TestRoundRobinIsExact(t *testing.T) {
-	p := newPool(t, Config{Balance: RoundRobin, Endpoints: hosts(7, 1, 9)}, Hooks{})
+	p := newPool(t, Config{Balance: RoundRobin, Endpoints: hosts(7, 9)}, Hooks{})
 	got := map[*Endpoint]int{}
 	for range 700 {
 		got[exchange(t, p, Success, second(0))]++
@@ -60,6 +60,18 @@ func TestRoundRobinIsExact(t *testing.T) {
 	for e, n := range got {
 		if n != 100 {
 			t.Errorf("%s has %d, want 100", e.Address(), n)
+		}
+	}
+}
+
+func TestRoundRobinFollowsWeights(t *testing.T) {
+	p := newPool(t, Config{Balance: RoundRobin, Endpoints: hosts(3, 1, 2, 7)}, Hooks{})
+	for range 1000 {
+		exchange(t, p, Success, second(0))
+	}
+	for i, want := range []int{100, 200, 700} {
+		if got := int(member(t, p, i).leases.Load()); got != want {
+			t.Errorf("endpoint %d has %d leases, want %d", i, got, want)
 		}
 	}
 }

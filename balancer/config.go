@@ -15,7 +15,7 @@ import (
 type Balance uint8
 
 const (
-	RoundRobin    Balance = iota // each in turn; weights are ignored
+	RoundRobin    Balance = iota // each in turn, or Weighted if the weights differ
 	Weighted                     // smooth weighted round robin
 	LeastRequests                // lowest (in flight + 1) / weight; idle endpoints share by weight
 	P2C                          // one by weight; if it is busy or slow, the better of two by peak-EWMA latency and load

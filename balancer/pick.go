@@ -56,7 +56,10 @@ func (a *picker) pickUntriedFirst() *Endpoint {
 func (a *picker) pickFrom(t *tier) *Endpoint {
 	switch a.v.balance {
 	case RoundRobin:
-		return a.roundRobin(t)
+		if t.hasEqualWeights() {
+			return a.roundRobin(t)
+		}
+		return a.weighted(t)
 	case Weighted:
 		return a.weighted(t)
 	case LeastRequests:

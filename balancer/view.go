@@ -60,6 +60,8 @@ func newTier(rank uint8, ends []*Endpoint) tier {
 	return t
 }
 
+func (t *tier) hasEqualWeights() bool { return t.sums[len(t.sums)-1] == t.highest*int64(len(t.ends)) }
+
 // rebuildLocked makes and stores the view that follows from the members' conditions at now.
 func (p *Pool) rebuildLocked(now mono.Time) *view {
 	v := &view{balance: p.cfg.Balance, limit: int64(p.cfg.MaxConnections), slow: int64(p.cfg.SlowStart),

@@ -11,5 +11,6 @@ func (k *checker) checkSafety() {
 	k.checkMirrorShares()
 	if !k.c.HasGeneratedRoutes {
 		k.checkBypasses()
+		k.checkCredits() // A team's Policy can't set prepaid.
 	}
 }

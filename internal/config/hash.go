@@ -66,6 +66,12 @@ func (c *Config) withFormerDefaults() *Config {
 			fallback.Respond = &respond
 		}
 	}
+	former.Policies = slices.Clone(c.Policies)
+	for i := range former.Policies {
+		if p := &former.Policies[i]; !p.namesZone {
+			p.Timezone = "UTC"
+		}
+	}
 	return &former
 }
 

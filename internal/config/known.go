@@ -33,6 +33,8 @@ type known struct {
 
 	prices *tokenPrices // nil if they are not known
 
+	usageZone string // usage.timezone
+
 	dimensions      nameSet // with those built in
 	routes          nameSet
 	exprs           expressions

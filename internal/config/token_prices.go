@@ -65,3 +65,24 @@ func (c *Config) findTokenPrices() *tokenPrices {
 
 // ChargesMoney reports whether the units of one of c's policies come from token prices. Invoices never bill such units.
 func ChargesMoney(c *Config, p *Policy) bool { return c.known != nil && c.known.exprs.chargesMoney(p) }
+
+// DoubleBilling says why customers may pay twice for the tokens that a policy charges, or returns "". A quota of money that
+// never renews is either credit or a cap on spending, and only its author knows which.
+func (c *Config) DoubleBilling(p *Policy) string {
+	isBalance := !p.Window.Renews() && len(p.Dimensions) > 0 && ChargesMoney(c, p)
+	if !isBalance || !p.MayEnforce() || p.Parent != "" || p.statesPrepaid {
+		return ""
+	}
+	return "charges for tokens that invoices also bill: set `prepaid: true` if customers have paid for this credit, or " +
+		"`prepaid: false` if it only caps their spending"
+}
+
+// checkCredits refuses the file's policies that may bill twice. A stored policy only gets a warning, because it must stay active.
+func (k *checker) checkCredits() {
+	for i := range k.c.Policies {
+		p := &k.c.Policies[i]
+		if problem := k.c.DoubleBilling(p); problem != "" {
+			k.fault(fmt.Sprintf("policies[%d].prepaid", i), "is missing, so the policy %s %s", p.Name, problem)
+		}
+	}
+}

@@ -23,7 +23,8 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 	for _, c := range []struct{ policy, rest, want string }{
 		{"prepaid: true", flat, ""},
 		{"prepaid: false", flat, ""},
-		{"", flat, "charges for tokens that invoices also bill"},
+		{"", flat, "policies[0].prepaid: is missing"},
+		{"mode: shadow", flat, ""},
 		{"prepaid: true, scope: strict, on_outage: open", flat, "neither the credit nor the invoice is charged"},
 		{"prepaid: true", overridden + `when: 'customer == "big"'}]}]`, ""},
 		{"prepaid: true", overridden + "from: 2026-01-01}]}]", "no fixed price"},

@@ -75,13 +75,6 @@ policies: [{name: p, limit: 1, reset_when: 'method == "post" && response.status 
 	expectWarning(t, route("response: {remove: [x-debug-*]}"), "x-debug-* removes only")
 	expectWarning(t, route(`rewrite: {regex: '^/a/(.*)', to: '/b/\1'}`), "write ${1}")
 
-	weighted := func(weight string) string {
-		return oneListener + "routes: [{name: all, pool: api}]\n" +
-			"pools: [{name: api, balance: round_robin, endpoints: [{address: 'a:1', weight: 2}, {address: 'b:1', weight: " + weight + "}]}]"
-	}
-	expectWarning(t, weighted("1"), "balance: weighted")
-	expectWarning(t, weighted("2"), "")
-
 	countingBy := func(dimension string) string {
 		return "listeners: [{name: web, address: '127.0.0.1:8000', limits: {ipv6_prefix: 56}}]\n" + demoPool +
 			"routes: [{name: all, pool: api}]\npolicies: [{name: p, limit: 1, dimensions: [" + dimension + "]}]"

@@ -28,14 +28,13 @@ func PolicyBillingWarnings(conf *config.Config) iter.Seq2[int, string] {
 			off := p.Mode == "off"
 			maySetUnits := billsUnits && c.Usage.Units == "" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
 			maySetUnits = maySetUnits && !config.ChargesMoney(c.Config, p)
-			isCredit := !p.Window.Renews() && p.MayEnforce() && p.Parent == "" && config.ChargesMoney(c.Config, p)
+			doubleBilling := c.DoubleBilling(p)
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
 				text = "has `mode: off`, so it records no usage and its requests are not billed; use `mode: shadow` to count requests without rejecting them"
-			case isCredit && !p.Prepaid && !p.StatesPrepaid():
-				text = "charges for tokens that invoices also bill: set `prepaid: true` if customers have paid for this credit, or " +
-					"`prepaid: false` if it only caps their spending"
+			case doubleBilling != "":
+				text = doubleBilling
 			case maySetUnits && p.HasBothModes():
 				text = "is in shadow mode for some requests, so its cost is billed only for the others; set usage.units to the policy you bill by"
 			case maySetUnits && p.Mode != "enforce":
@@ -78,24 +77,6 @@ func (c linter) warnOfRequestsReportedTwice(warn warnFunc) {
 func (c linter) isBesideBilledUnits(p *config.Policy) bool {
 	i := slices.IndexFunc(c.Policies, func(billed config.Policy) bool { return billed.Name == c.Usage.Units })
 	return i >= 0 && len(p.Routes) > 0 && len(c.Policies[i].Routes) > 0 && !routeset.Intersect(p.Routes, c.Policies[i].Routes)
-}
-
-// warnOfShiftedQuotas finds customers' monthly quotas that begin at another time than their invoices.
-func (c linter) warnOfShiftedQuotas(warn func(path, format string, args ...any)) {
-	if !c.BillsPlans() {
-		return
-	}
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, config.CustomerDimension)
-		if !monthly || p.FromAPI() || p.Timezone == c.Usage.Timezone {
-			continue
-		}
-		path := fmt.Sprintf("policies[%d].timezone", i)
-		if _, isChosen := c.Locate(path); !isChosen {
-			warn(path, "the quota uses the time zone %s, but invoices use %s; set `timezone: %[2]s`", p.Timezone, c.Usage.Timezone)
-		}
-	}
 }
 
 // warnOfTokenPrices finds token prices that bill nothing.

@@ -72,17 +72,6 @@ func (c linter) warnOfUnspecifiedAddresses(warn warnFunc) {
 	}
 }
 
-// warnOfIgnoredWeights finds weights under round_robin, which other proxies apply.
-func (c linter) warnOfIgnoredWeights(warn warnFunc) {
-	for i := range c.Pools {
-		p := &c.Pools[i]
-		differs := func(e config.Endpoint) bool { return e.Weight != p.Endpoints[0].Weight }
-		if p.Balance == "round_robin" && slices.ContainsFunc(p.Endpoints, differs) {
-			warn(fmt.Sprintf("pools[%d].balance", i), "round_robin ignores the endpoints' weights: use `balance: weighted`")
-		}
-	}
-}
-
 // warnOfIPv6Prefix finds an ipv6_prefix that a reader would expect to apply to a policy.
 func (c linter) warnOfIPv6Prefix(warn warnFunc) {
 	byIP := slices.IndexFunc(c.Policies, func(p config.Policy) bool { return p.Mode != "off" && slices.Contains(p.Dimensions, "ip") })

@@ -40,7 +40,6 @@ func (c linter) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfOmissions(c.oncePerPlace(warn))
 	c.warnOfNginxHabits(c.oncePerPlace(warn))
 	c.warnOfLiterals(c.oncePerPlace(warn))
-	c.warnOfIgnoredWeights(warn)
 	c.warnOfIPv6Prefix(warn)
 	c.warnOfClosedParents(warn)
 	c.warnOfStores(warn)
@@ -166,7 +165,6 @@ func (c linter) warnOfBilling(warn func(path, format string, args ...any)) {
 		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
 	}
 	c.warnOfRequestsReportedTwice(warn)
-	c.warnOfShiftedQuotas(warn)
 	c.warnOfTokenPrices(warn)
 	for i, text := range PolicyBillingWarnings(c.Config) {
 		if !c.Policies[i].FromAPI() {

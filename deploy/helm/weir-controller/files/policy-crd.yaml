@@ -397,7 +397,8 @@ spec:
                         clients to pay rather than retry
                       x-kubernetes-int-or-string: true
                     timezone:
-                      description: time zone of a quota's calendar, such as Europe/Berlin
+                      description: time zone of a quota's calendar, such as Europe/Berlin.
+                        A quota by customer defaults to usage.timezone
                       x-kubernetes-int-or-string: true
                     when:
                       description: CEL condition; the policy applies only to requests

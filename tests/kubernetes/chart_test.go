@@ -122,9 +122,13 @@ config:
 config:
   telemetry: {access_log: {output: off}}
   pools: [{name: api, discovery: {kubernetes: {service: api}}, retry: {on: [connect]}, load_metric: off}]
-  routes: [{name: all, pool: api}]
+  routes: [{name: all, pool: api, latency_target: off}]
+  usage: {accept_crashes: off}
   policies: [{name: big, limit: 5000000000, window: 1s, mode: off}]`,
-			has: []string{`output: "off"`, `load_metric: "off"`, `"on":`, "limit: 5000000000", "kind: Role", "automountServiceAccountToken: true"},
+			has: []string{
+				`output: "off"`, `load_metric: "off"`, `latency_target: "off"`, `accept_crashes: "off"`, `"on":`,
+				"limit: 5000000000", "kind: Role", "automountServiceAccountToken: true",
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

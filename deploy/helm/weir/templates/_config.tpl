@@ -86,7 +86,7 @@ policies: [{name: demo, algorithm: sliding_window, dimensions: [route], limit: 1
 {{- if kindIs "slice" . -}}
 {{- range . }}{{ include "weir.restoreWords" . }}{{ end -}}
 {{- else if kindIs "map" . -}}
-{{- $takeOff := list "mode" "output" "ratelimit" "recording" "cpu" "memory" "queue_delay" "inflight" "network" "endpoints" "host_cpu" "host_memory" "load_metric" -}}
+{{- $takeOff := list "mode" "output" "ratelimit" "recording" "cpu" "memory" "queue_delay" "inflight" "network" "endpoints" "host_cpu" "host_memory" "load_metric" "accept_crashes" "latency_target" -}}
 {{- range $key, $value := . -}}
 {{- if and (eq $key "true") (kindIs "slice" $value) -}}
 {{- $_ := set (unset $ $key) "on" $value -}}

@@ -69,7 +69,7 @@ var defaults = &corev1.ConfigMap{Data: map[string]string{
 replicas: 3
 resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 service: {type: LoadBalancer, externalTrafficPolicy: Local}
-shutdown: {delaySeconds: 25, timeoutSeconds: 30}`,
+shutdown: {delaySeconds: 25}`,
 	configKey: `backpressure: {concurrency: {scope: cluster}}`,
 }}
 
@@ -120,6 +120,7 @@ func Read(sources ...*corev1.ConfigMap) (*Parameters, error) {
 		}
 	}
 	p := &Parameters{Config: merged[configKey], Listener: merged[listenerKey]}
+	p.Workload.Shutdown.TimeoutSeconds = defaultShutdownSeconds(p.Config)
 	if err := p.Workload.read(merged[workloadKey]); err != nil {
 		return nil, fmt.Errorf("%s: %w", workloadKey, err)
 	}

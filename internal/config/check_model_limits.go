@@ -20,8 +20,8 @@ func (k *checker) checkModelLimits() {
 		}
 		if p := k.c.policySkippedWithout(d.Name); p != nil {
 			k.fault(fmt.Sprintf("dimensions[%d]", i), "a call that names no model skips the policy %s, and servers such as vLLM still "+
-				"serve it; add `default: other` to the dimension, or your server's default model in place of other. "+
-				"If that is intended, add `when: %s != \"\"` to the policy", p.Name, d.Name)
+				"serve it; add `default: other` to the dimension, or your server's default model in place of other, "+
+				"which resets the counts of its policies. If skipping is intended, add `when: %s != \"\"` to the policy", p.Name, d.Name)
 		}
 	}
 }

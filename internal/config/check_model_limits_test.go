@@ -32,3 +32,16 @@ func TestLimitForEachModelThatACallCanSkip(t *testing.T) {
 	warnsNot(t, file(model, "{name: cars, match: {path: '/cars/*'}, pool: a}, "+models, "routes: [cars]"))
 	warnsNot(t, file("from: 'json:user'", models, tokens))
 }
+
+func TestOneTeamsLimitByModelKeepsAGatewayValid(t *testing.T) {
+	const file = `
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+pools: [{name: models, demo: {}}]
+dimensions: [{name: model, from: "json:model"}]
+routes: [{name: models, pool: models, api: openai}]
+policies: [{name: each, routes: [models], dimensions: [model], limit: 10}]
+`
+	if _, err := (Source{Name: "config.yaml", Text: []byte(file), GeneratedRoutes: true}).Load(); err != nil {
+		t.Errorf("the generated file is rejected: %v", err)
+	}
+}

@@ -7,10 +7,10 @@ func (k *checker) checkSafety() {
 	k.checkClusterIsReachable()
 	k.checkPayerPrivacy()
 	k.checkRights()
-	k.checkModelLimits()
 	k.checkMirrorShares()
 	if !k.c.HasGeneratedRoutes {
 		k.checkBypasses()
-		k.checkCredits() // A team's Policy can't set prepaid.
+		k.checkCredits()     // A team's Policy can't set prepaid.
+		k.checkModelLimits() // One team's route or limit must not invalidate the owner's dimension.
 	}
 }

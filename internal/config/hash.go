@@ -68,7 +68,9 @@ func (c *Config) withFormerDefaults() *Config {
 	}
 	former.Policies = slices.Clone(c.Policies)
 	for i := range former.Policies {
-		if p := &former.Policies[i]; !p.namesZone {
+		p := &former.Policies[i]
+		p.statesPrepaid = false
+		if !p.namesZone {
 			p.Timezone = "UTC"
 		}
 	}

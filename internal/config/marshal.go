@@ -145,7 +145,8 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if f.key == "burst" && override.keepsBurst { // It depends on the client's plan, and a number would fix it when the view is sent back.
 			continue
 		}
-		isSparse := f.sparse == "view" && !isKept
+		isStated := f.key == "prepaid" && policy.statesPrepaid // A file without the key may be rejected.
+		isSparse := f.sparse == "view" && !isKept && !isStated
 		if isSparse && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {
 			continue
 		}

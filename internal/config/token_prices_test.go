@@ -45,3 +45,29 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 		}
 	}
 }
+
+func TestViewKeepsAStatedPrepaid(t *testing.T) {
+	load := func(key string) (view, hash string) {
+		t.Helper()
+		conf, err := Parse("f", []byte(`
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+routes: [{name: all, respond: {body: ok}}]
+policies: [{name: cap, dimensions: [ip], algorithm: quota, window: never, limit: 5, `+key+`}]`), noEnv)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := conf.MarshalJSON()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text), conf.Hash()
+	}
+	stated, statedHash := load("prepaid: false")
+	omitted, omittedHash := load("")
+	if !strings.Contains(stated, `"prepaid":false`) || strings.Contains(omitted, `"prepaid"`) {
+		t.Errorf("only the first view should have prepaid:\n%s\n%s", stated, omitted)
+	}
+	if statedHash != omittedHash {
+		t.Errorf("prepaid: false changes the hash from %s to %s, which it doesn't in 0.9.0", omittedHash, statedHash)
+	}
+}

@@ -1,6 +1,7 @@
 package parameters
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -23,12 +24,19 @@ func defaultShutdownSeconds(config map[string]any) uint16 {
 		if settings["api"] == nil {
 			continue
 		}
-		text, _ := settings["timeout"].(string)
-		timeout, err := duration.Parse(text)
-		if err != nil || timeout == 0 { // weir reports an invalid one. A shutdown must end even if a call need not.
-			timeout = modelTimeout
-		}
+		// A shutdown must end even if a call need not.
+		timeout := cmp.Or(durationOf(settings["timeout"]), max(modelTimeout, durationOf(settings["attempt_timeout"])))
 		longest = max(longest, timeout)
 	}
 	return uint16(min(longest.Seconds(), math.MaxUint16))
+}
+
+// durationOf returns 0 for a value that is not a duration. weir reports it.
+func durationOf(value any) time.Duration {
+	text, _ := value.(string)
+	d, err := duration.Parse(text)
+	if err != nil {
+		return 0
+	}
+	return d
 }

@@ -14,6 +14,7 @@ func TestShutdownWaitsForModels(t *testing.T) {
 		{"{models: {api: openai}}", "shutdown: {timeoutSeconds: 45}", 45},
 		{"{models: {api: openai, timeout: 0s}}", "", 600},
 		{"{models: {api: openai, timeout: 5s}}", "", 30},
+		{"{models: {api: openai, attempt_timeout: 1h}}", "", 3600},
 		{"{quick: {api: openai, timeout: 2m}, slow: {api: anthropic, timeout: 1h}}", "", 3600},
 	} {
 		p, err := Read(append(configMaps(configKey, "route_settings: "+c.settings), configMaps(workloadKey, c.workload)...)...)

@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 procfs recommends netlink, but this code serves the kernels that lack its sock_diag.
+
 package peeruser
 
 import (

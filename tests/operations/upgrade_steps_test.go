@@ -26,6 +26,7 @@ control: {members: [node-0, node-1, node-2]}
 // siteOf090 meets several rows of the changelog's table "Before you upgrade". No limit names a scope.
 const siteOf090 = `
 trusted_proxies: [0.0.0.0/0]
+usage: {timezone: "@zone"}
 dimensions: [{name: session, from: "cookie:session"}]
 pools: [{name: app, endpoints: [{address: "@app"}], connections: {max: 50}, tls: {}}]
 routes:
@@ -34,6 +35,7 @@ routes:
   - {name: api, pool: app, auth: {require: [key]}}
 policies:
   - {name: credit, routes: [api], dimensions: [customer], algorithm: quota, limit: 100000, window: never}
+  - {name: monthly, routes: [api], dimensions: [customer], algorithm: quota, limit: 400000, window: month}
   - {name: pages, routes: [site], dimensions: [session], algorithm: quota, limit: 5, window: never}
 plans:
   - {name: free, routes: [api], prices: [{name: calls, currency: EUR, price: 1}]}
@@ -59,6 +61,7 @@ var stepsOn090 = []struct {
 type payingClient struct {
 	name, plan, key string
 	credit          int // its limit of the policy credit
+	topUp           int // on the policy monthly
 	served          int
 }
 
@@ -152,15 +155,25 @@ func (b *balancedTraffic) start() (stop func()) {
 	})
 }
 
+// zoneInThisMonth returns a time zone that is in the same month as UTC, as the changelog asks for.
+func zoneInThisMonth() string {
+	if time.Now().UTC().Day() < 15 {
+		return "Asia/Tokyo"
+	}
+	return "America/Chicago"
+}
+
 // startFleetOf090 runs three gateways of 0.9.0. A gateway with auth isn't ready before Raft has formed, so the site comes by a reload.
 func startFleetOf090(t *testing.T, released string) *harness.ControlFleet {
 	t.Helper()
 	app := harness.Serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Cache-Control", "max-age=3600") })
-	empty := fleetOf090 + "routes: [{name: api, respond: {body: ok}}]\n"
+	zone := zoneInThisMonth()
+	empty := fleetOf090 + "routes: [{name: api, respond: {body: ok}}]\nusage: {timezone: " + zone + "}\n"
 	f := &harness.ControlFleet{Fleet: harness.StartFleetOf(t, nil, empty, released, released, released), T: t}
 	for i, w := range f.Nodes {
 		f.Await("ok", i)
 		w.Vars["app"] = app.Addr
+		w.Vars["zone"] = zone
 		w.WriteConfig(fleetOf090 + siteOf090 + fixtures.PlannedCustomer("planless", ""))
 		w.ExpectCall(http.StatusOK, "POST config/reload", "")
 	}
@@ -175,7 +188,8 @@ func TestLongUpgradeSteps(t *testing.T) {
 	f := startFleetOf090(t, released).Fleet
 	f.Nodes[0].ExpectCall(http.StatusCreated, "POST policies", policyOf090)
 	traffic := &balancedTraffic{t: t}
-	traffic.signUp(f, f.Nodes[0], payingClient{name: "acme", plan: "gold", credit: 200_000})
+	traffic.signUp(f, f.Nodes[0], payingClient{name: "acme", plan: "gold", credit: 200_000, topUp: 70})
+	f.Nodes[0].Ctl(t, "customers set acme --limit monthly=+70", 0)
 	traffic.signUp(f, f.Nodes[1], payingClient{name: "bob", plan: "free", credit: 300_000})
 	f.Nodes[1].Ctl(t, "customers set bob --limit credit=300000", 0)
 	revoked := storeKey(f.Nodes[2], "bob")
@@ -227,7 +241,7 @@ func expectNothingLost(w *harness.Weir, clients []*payingClient) {
 	w.T.Helper()
 	var customers, invoices []string
 	for _, c := range clients {
-		left := fmt.Sprintf("credit %d, stored %d", c.credit-c.served, 500_000-c.served)
+		left := fmt.Sprintf("credit %d, monthly %d, stored %d", c.credit-c.served, 400_000+c.topUp-c.served, 500_000-c.served)
 		awaitList(w, "counts", "customers/"+c.name, "left", "policy remaining", left)
 		customers = append(customers, c.name+" "+c.plan)
 		invoices = append(invoices, fmt.Sprintf("%s %d.00", c.name, c.served))

@@ -25,8 +25,18 @@ type comparison struct {
 	margin float64 // in points
 
 	days   int
-	behind float64  // the sum of the points by which weir served less
-	missed []string // rows of the report
+	behind float64 // the sum of the points by which weir served less
+	missed []miss
+}
+
+// A miss is a day on which weir was behind by the margin or more.
+type miss struct {
+	day
+	got, want float64 // percentage of requests that were served
+}
+
+func (m miss) String() string {
+	return fmt.Sprintf("seed %d: %v: %.0f %% against %.0f %%", m.seed, m.day, m.got, m.want)
 }
 
 func (c *comparison) add(d day, got float64) {
@@ -34,11 +44,35 @@ func (c *comparison) add(d day, got float64) {
 	c.days++
 	c.behind += max(0, want-got)
 	if got <= want-c.margin {
-		c.missed = append(c.missed, fmt.Sprintf("| %d | %v | %.0f %% | %.0f %% |\n", d.seed, d, got, want))
+		c.missed = append(c.missed, miss{d, got, want})
 	}
 }
 
 func (c *comparison) within() float64 { return 100 * float64(c.days-len(c.missed)) / float64(c.days) }
+
+// summary returns a row of the report that says what the missed days have in common.
+func (c *comparison) summary() string {
+	var small, shared, varied int
+	var behind []float64
+	for _, m := range c.missed {
+		behind = append(behind, m.want-m.got)
+		if m.workers < 10 {
+			small++
+		}
+		if m.model == "shares" {
+			shared++
+		}
+		if m.spread == 1 {
+			varied++
+		}
+	}
+	if behind == nil {
+		return ""
+	}
+	slices.Sort(behind)
+	return fmt.Sprintf("| %s | %d | %d | %d | %d | %.0f | %.0f |\n",
+		c.name, len(behind), small, shared, varied, behind[len(behind)/2], slices.Max(behind))
+}
 
 // TestAgainstOracle holds each of a few days to the margins. The report has the servers whose service times vary most.
 func TestAgainstOracle(t *testing.T) {
@@ -98,6 +132,23 @@ func TestRulesOnTheirDays(t *testing.T) {
 	}
 }
 
+// On each of these days, one rule keeps the server from being left to clients that have given up.
+func TestServerIsNotLeftToTimeouts(t *testing.T) {
+	for rule, x := range map[string]struct {
+		seed  uint64
+		least float64 // percentage of requests that are served
+	}{
+		"hasPassed":   {1100252, 25},
+		"isTimingOut": {1100651, 25},
+	} {
+		d := drawDay(x.seed, 1000)
+		d.algorithm = Gradient
+		if served := newWorld(d, recommended).run(); served < x.least {
+			t.Errorf("%s: %.0f %% were served, want %.0f %%; %v", rule, served, x.least, d)
+		}
+	}
+}
+
 // A database that thrashes finishes almost nothing in a flood, so the limit can't wait for late responses.
 func TestThrashingServerRecovers(t *testing.T) {
 	for _, d := range []day{{}, {traffic: "spike"}, {traffic: "spike", others: bystanders[len(bystanders)-1]}} {
@@ -144,7 +195,7 @@ nothing. Both get the same random days on a virtual clock, with weir's real queu
   Clients do so after 1.5 s or four service times beyond their own work.
 
 On a day with room to spare, all requests count. On the others, counting begins ten service times after the last change.
-Repeat with ` + "`make oracle-table`" + `; the figures don't depend on the machine.
+Repeat with ` + "`make oracle-table`" + `; the figures don't depend on the machine. With ` + "`GOFLAGS=-v`" + `, it lists the days outside the margin.
 
 | Algorithm | Comparison | Days | Margin in points | Within the margin | Mean points behind |
 |---|---|--:|--:|--:|--:|
@@ -196,8 +247,12 @@ func TestOracleSimulation(t *testing.T) {
 			fmt.Fprintf(&notes, "\n## Where `gradient` falls short%s\n", x.label)
 			fmt.Fprintf(&notes, "\nA flooded server holds %.2f requests for each worker on the median day, ", crowding[len(crowding)/2])
 			fmt.Fprintf(&notes, "and at most 1.6 on %d of %d days.\n", short, len(crowding))
-			notes.WriteString("\n| Seed | Day | weir | No protection, or the oracle |\n|--:|---|--:|--:|\n")
-			notes.WriteString(strings.Join(slices.Concat(room.missed, full.missed), ""))
+			notes.WriteString("\n| Comparison | Days outside the margin | Under 10 workers | Shared processors | Heavy tails |" +
+				" Median points behind | Most |\n|---|--:|--:|--:|--:|--:|--:|\n")
+			notes.WriteString(room.summary() + full.summary())
+			for _, m := range slices.Concat(room.missed, full.missed) {
+				t.Log(m)
+			}
 		}
 		if room.within() < x.leastRoom || full.within() < x.leastFull {
 			t.Errorf("%v: %.1f %% of the days with room and %.1f %% of the others are within the margin", a, room.within(), full.within())

@@ -245,6 +245,9 @@ func (c *Controller) unanswered(grp *group, r *Request) {
 	if counts && c.state != Stalled && c.addSilence(r, &grp.usual) {
 		c.stall()
 	}
+	if c.state == Limiting && grp.role == delayed {
+		c.noteTimeout(r)
+	}
 	c.watch(grp, r)
 }
 

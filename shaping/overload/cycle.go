@@ -68,6 +68,7 @@ type cycle struct {
 func (c *Controller) measure(grp *group, r *Request) {
 	e := &c.episode
 	e.losses = max(0, e.losses-0.5)
+	c.round.heard++
 	if c.round.began == 0 {
 		c.round.await(r, min(c.limit-c.idle, e.guess), c.usual)
 		return

@@ -32,11 +32,12 @@
 //
 // X·B is W for a full server, however long its queue. Stalled exists because most servers finish the requests whose clients have
 // left, and retries then keep them busy with nothing else (Bronson et al., Metastable Failures in Distributed Systems, 2021).
+// If a few responses still arrive, the limit is halved instead, until most do.
 // Groups that stay prompt beside the queue are exempt from the limit, and so are groups that hung before it formed.
 // A cheap group that was late earns its exemption back, unless it takes a noticeable part of the permits.
 //
 // Each change of state names its rule. One guard stands above all of them: a limit is lifted if requests wait for it, and the
-// server answers clearly fewer of them than without it, and no faster.
+// server answers clearly fewer of them than without it, and no faster. It waits while many requests time out.
 //
 // # The cycle
 //

@@ -22,7 +22,8 @@ type guard struct {
 	full    float64   // those of them that found all permits in use
 	began   mono.Time // when the first of them was sent
 
-	retired bool // whether a long round has shown that the limit helps
+	hasPassed bool // whether the limit has outlasted one long round
+	retired   bool // whether a long round has shown that the limit helps
 }
 
 // addUnlimited takes a response while there is no limit. A prompt one restarts the round, unless it is an exception among slow ones.
@@ -82,7 +83,11 @@ func (c *Controller) watchLimit(grp *group, r *Request) {
 }
 
 // hasWholeRounds reports whether both rounds have had the time for their long requests to end.
+// After one long round, only another can overturn it. Among many short ones, some would do so by chance.
 func (g *guard) hasWholeRounds(now mono.Time) bool {
+	if g.hasPassed && g.limited.count < memory {
+		return false
+	}
 	responseTime := max(g.limited.mean(), g.limited.meanUsual())
 	return g.limited.count >= few && g.unlimited.count >= few && float64(now.Sub(g.began)) >= 2*responseTime
 }
@@ -105,8 +110,10 @@ func (c *Controller) judgeLimit() {
 	// If many requests timed out, the others' latency says nothing.
 	isNoFaster := latency > muchFaster && losses < failShare
 	isFaster := latency*chance < muchFaster
+	// The server then also works for clients that have left, so it is fuller than the limit says.
+	isTimingOut := c.episode.losses >= few
 	switch {
-	case isWaitedFor && answersFewer && isNoFaster:
+	case isWaitedFor && answersFewer && isNoFaster && !isTimingOut:
 		c.adoptLatencies()
 		c.lift("no_gain")
 	case isFaster:
@@ -115,6 +122,7 @@ func (c *Controller) judgeLimit() {
 	if g.limited.count >= memory {
 		// The unlimited round ages, and says nothing about a full server that later slows down or shrinks.
 		g.retired = isFaster || (c.episode.helped && !answersFewer)
+		g.hasPassed = true
 		g.limited = sums{}
 		g.full = 0
 	}

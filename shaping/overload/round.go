@@ -39,6 +39,8 @@ type round struct {
 	fewest    int     // requests in flight; only a survey notes them
 	prompt    float64 // responses; only a survey counts them
 	lost      float64 // requests of answering groups that waited longer than the responses, in vain
+	heard     float64 // responses since the limit was set
+	timeouts  float64 // overdue requests without a response that were sent since then
 	due       float64 // responses at which the round is next judged
 }
 

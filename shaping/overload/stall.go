@@ -6,10 +6,11 @@ import (
 	"weir/internal/base/mono"
 )
 
-// This file deals with a server that gives no responses.
+// This file deals with a server that gives no responses, or hardly any.
 
 const (
 	leastStall  = time.Second // Requests must go unanswered for this long, so that one cancelled burst is no stall.
+	mostlyLost  = 3.0         // timeouts for each response at which the limit is halved
 	probeEvery  = 16.0        // One in so many permits is used to look for signs of life.
 	scoutTimes  = 1.5         // response times without a response until scouts are sent
 	leastScout  = 150 * time.Millisecond
@@ -44,6 +45,22 @@ func (c *Controller) addSilence(r *Request, usual *reference) bool {
 		least = min(least, some) // No client is just impatient after so long.
 	}
 	return crowded && s.missed >= least && sent.Sub(s.firstSent) >= unusual
+}
+
+// noteTimeout halves a limit under which nearly all requests time out. The few responses prevent a stall, but a round would
+// take very long to collect enough of them.
+func (c *Controller) noteTimeout(r *Request) {
+	if r.sent() < c.round.set {
+		return
+	}
+	c.round.timeouts++
+	if c.round.timeouts < max(enough, float64(c.permits())) || c.round.timeouts <= mostlyLost*c.round.heard {
+		return
+	}
+	e := &c.episode
+	e.guess = max(2, min(e.guess, c.limit/2))
+	e.cycle = cycle{step: searchStep}
+	c.setLimit(c.limit / 2)
 }
 
 // stall lets the server work off the requests whose clients have left.

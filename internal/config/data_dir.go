@@ -125,9 +125,14 @@ func (h dataHome) linkAbove(place string) string {
 	}
 }
 
+// holdsState ignores empty folders, because weir validate creates acme/ to see whether it is writable.
 func holdsState(dir string) bool {
 	return slices.ContainsFunc(stateFiles, func(name string) bool {
-		_, err := os.Stat(filepath.Join(dir, name))
+		path := filepath.Join(dir, name)
+		if entries, err := os.ReadDir(path); err == nil {
+			return len(entries) > 0
+		}
+		_, err := os.Stat(path)
 		return err == nil
 	})
 }

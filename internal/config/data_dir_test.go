@@ -8,15 +8,19 @@ import (
 	"time"
 )
 
-// layOut creates a tree in a new directory, and enters its folder work. An entry is a file, or "LINK -> TARGET".
+// layOut creates a tree in a new directory, and enters its folder work. An entry is a file, "FOLDER/" or "LINK -> TARGET".
 func layOut(t *testing.T, entries ...string) (root string) {
 	t.Helper()
 	root = realPath(t.TempDir())
 	for _, entry := range append(entries, "work/file") {
 		name, target, isLink := strings.Cut(entry, " -> ")
 		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		folder, file := filepath.Split(name)
+		if err := os.MkdirAll(filepath.Join(root, folder), 0o700); err != nil {
 			t.Fatal(err)
+		}
+		if file == "" {
+			continue
 		}
 		if !isLink {
 			save(t, root, name, oneListener)
@@ -92,6 +96,8 @@ func TestCheckDataDir(t *testing.T) {
 	f("data of another program", "etc/gw.yaml", "", "work/data/users.csv")
 	f("left behind", "etc/gw.yaml", "/work/data", "work/data/control.db")
 	f("left behind, with an unused new place", "etc/gw.yaml", "/work/data", "work/data/quota.db", "etc/data/.keep")
+	f("left behind, with an empty acme folder", "etc/gw.yaml", "/work/data", "work/data/quota.db", "etc/data/acme/")
+	f("only certificates left behind", "etc/gw.yaml", "/work/data", "work/data/acme/account")
 	f("moved", "etc/gw.yaml", "", "etc/data/control.db")
 	f("linked to the old place", "etc/gw.yaml", "", "work/data/control.db", "etc/data -> ../work/data")
 	f("swapped folder", "current/gw.yaml", "/data")

@@ -587,7 +587,7 @@ policies:                       # limits; a request is charged to every policy t
     limit: 1000000
     window: month               # hour | day | week | month | year | never
     status: 429                 # status code when a quota is used up; 402 tells clients to pay rather than retry
-    timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin. A quota by customer defaults to usage.timezone
+    timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
     charge_retries: false       # if true, each retry costs as much as the request, and a retry that exceeds the limit is not sent
     prepaid: false              # if true, invoices leave out the tokens that this quota has charged by response.price

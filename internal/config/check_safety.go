@@ -8,6 +8,7 @@ func (k *checker) checkSafety() {
 	k.checkPayerPrivacy()
 	k.checkRights()
 	k.checkMirrorShares()
+	k.checkQuotaZones()
 	if !k.c.HasGeneratedRoutes {
 		k.checkBypasses()
 		k.checkCredits()     // A team's Policy can't set prepaid.

@@ -68,11 +68,7 @@ func (c *Config) withFormerDefaults() *Config {
 	}
 	former.Policies = slices.Clone(c.Policies)
 	for i := range former.Policies {
-		p := &former.Policies[i]
-		p.statesPrepaid = false
-		if !p.namesZone {
-			p.Timezone = "UTC"
-		}
+		former.Policies[i].statesPrepaid = false
 	}
 	return &former
 }

@@ -192,7 +192,6 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "reset_when", func() { p.ResetWhen = usual.ResetWhen })
 	unless(p.Algorithm == "sliding_window", "granularity", func() { p.Granularity = usual.Granularity })
 	unless(p.Algorithm == "quota", "timezone", func() { p.Timezone = usual.Timezone })
-	b.defaultZone(p, t)
 	unless(p.Algorithm == "quota", "status", func() { p.Status = usual.Status })
 	unless(p.Algorithm != "concurrency", "window", func() { p.Window = usual.Window })
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
@@ -217,16 +216,6 @@ func (b *policySet) take(i int) {
 		if o := &p.Overrides[j]; o.Burst == (Amount{}) {
 			p.deriveBurst(o)
 		}
-	}
-}
-
-// defaultZone makes the periods of a customer's quota begin with those of its plan and its invoices.
-func (b *policySet) defaultZone(p *Policy, t *policyText) {
-	isQuota := p.Algorithm == "quota"
-	p.namesZone = isQuota && (p.namesZone || t.has("timezone"))
-	isCustomersQuota := isQuota && slices.Contains(p.Dimensions, CustomerDimension)
-	if isCustomersQuota && p.Window.Renews() && !p.namesZone {
-		p.Timezone = b.known.usageZone
 	}
 }
 
@@ -260,7 +249,6 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 		}
 	}
 	p.hasDefaultScope = parent.hasDefaultScope && !t.has("scope")
-	p.namesZone = parent.namesZone
 	if p.Depth = parent.Depth + 1; p.Depth > MaxDepth {
 		t.broken = true
 		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, MaxDepth)

@@ -33,8 +33,6 @@ type known struct {
 
 	prices *tokenPrices // nil if they are not known
 
-	usageZone string // usage.timezone
-
 	dimensions      nameSet // with those built in
 	routes          nameSet
 	exprs           expressions

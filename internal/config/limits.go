@@ -81,7 +81,6 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	}
 
 	c.Policies = policies
-	c.known.usageZone = c.Usage.Timezone
 	c.known.setRoutes(c.Routes)
 	if len(c.Routes) == 0 { // Any route that a log names may have api.
 		c.known.modelRoutes = nil
@@ -152,10 +151,6 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	}
 	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies", "plans"); len(rest.Content) == 0 {
 		return policies, nil
-	}
-	if usage := yamltree.Follow(yamltree.Lookup(root, "usage")); usage != nil && usage.Kind == yaml.MappingNode {
-		key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "usage"}
-		rest.Content = append(rest.Content, key, withKeys(usage, "timezone"))
 	}
 	if routes, given := yamltree.Locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
 		for i, r := range routes.Content {

@@ -123,7 +123,6 @@ func check(c *Config, root *yaml.Node, faults *faultList) *checker {
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.setRoutes(c.Routes)
 	k.known.prices = c.findTokenPrices()
-	k.known.usageZone = c.Usage.Timezone
 	k.readOTelEnvironment()
 	k.findFiles()
 	k.defaultScope()

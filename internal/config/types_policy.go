@@ -33,7 +33,7 @@ type Policy struct {
 	Settle      string     `yaml:"settle" doc:"CEL expression that computes the actual cost from the request and response; the difference from the initial cost is charged or refunded"`
 	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"what to do with requests over the limit. 'reject' returns 429; 'queue' waits up to max_wait before returning 429; 'tag' forwards the request with a Weir-Limited header"`
 	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"how long a request can wait, which is required if 'action' is 'queue'; a longer wait rejects fewer requests but keeps more in the queue. If 'settle' counts messages, it is also how long a stream can pause before it is closed; without it, that is one minute"`
-	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin. A quota by customer defaults to usage.timezone"`
+	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
 	Order string `yaml:"order" default:"arrival" enum:"arrival,fair" sparse:"view" doc:"who goes first if 'action' is 'queue'. 'arrival' is first come, first served. 'fair' serves by priority, and then by the tenants and weights of backpressure.queue"`
@@ -59,7 +59,6 @@ type Policy struct {
 	warning       string // about its scope
 
 	hasDefaultScope bool // whether it is shared because of default_scope
-	namesZone       bool // whether its text or an ancestor's gives the time zone of its quota
 
 	reading *byte // shared by copies; see Same
 

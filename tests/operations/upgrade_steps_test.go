@@ -21,12 +21,12 @@ telemetry: {access_log: {output: "off"}}
 listeners: [{name: web, address: "@web"}]
 cluster: {enabled: true, bind: "@cluster", join: [@seeds], key: "@key"}
 control: {members: [node-0, node-1, node-2]}
+usage: {timezone: Asia/Tokyo}
 `
 
 // siteOf090 meets several rows of the changelog's table "Before you upgrade". No limit names a scope.
 const siteOf090 = `
 trusted_proxies: [0.0.0.0/0]
-usage: {timezone: "@zone"}
 dimensions: [{name: session, from: "cookie:session"}]
 pools: [{name: app, endpoints: [{address: "@app"}], connections: {max: 50}, tls: {}}]
 routes:
@@ -54,6 +54,7 @@ var stepsOn090 = []struct {
 	{"[0.0.0.0/0]", "[10.0.0.0/8]", "trusted_proxies"},
 	{"tls: {}", "tls: {enabled: false}", "enabled: true"},
 	{"/export}, pool: app, auth: {", "/export}, pool: app, auth: {default_plan: free, ", "default_plan"},
+	{"window: month}", "window: month, timezone: UTC}", "timezone: UTC"},
 	{"{name: pages, ", `{name: pages, when: 'session != ""', `, ""},
 }
 
@@ -155,25 +156,15 @@ func (b *balancedTraffic) start() (stop func()) {
 	})
 }
 
-// zoneInThisMonth returns a time zone that is in the same month as UTC, as the changelog asks for.
-func zoneInThisMonth() string {
-	if time.Now().UTC().Day() < 15 {
-		return "Asia/Tokyo"
-	}
-	return "America/Chicago"
-}
-
 // startFleetOf090 runs three gateways of 0.9.0. A gateway with auth isn't ready before Raft has formed, so the site comes by a reload.
 func startFleetOf090(t *testing.T, released string) *harness.ControlFleet {
 	t.Helper()
 	app := harness.Serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Cache-Control", "max-age=3600") })
-	zone := zoneInThisMonth()
-	empty := fleetOf090 + "routes: [{name: api, respond: {body: ok}}]\nusage: {timezone: " + zone + "}\n"
+	empty := fleetOf090 + "routes: [{name: api, respond: {body: ok}}]\n"
 	f := &harness.ControlFleet{Fleet: harness.StartFleetOf(t, nil, empty, released, released, released), T: t}
 	for i, w := range f.Nodes {
 		f.Await("ok", i)
 		w.Vars["app"] = app.Addr
-		w.Vars["zone"] = zone
 		w.WriteConfig(fleetOf090 + siteOf090 + fixtures.PlannedCustomer("planless", ""))
 		w.ExpectCall(http.StatusOK, "POST config/reload", "")
 	}

@@ -112,7 +112,6 @@ func TestSoundSetupsNeedNoWarning(t *testing.T) {
 		keyed + quota + "}]",
 		keyed + priced + "cluster: {enabled: true}",
 		keyed + priced + quota + ", timezone: Asia/Tokyo}]",
-		keyed + priced + quota + "}]\nusage: {timezone: Asia/Tokyo}",
 	} {
 		if got := warned(t, doorBase+text, time.Now()); got != "" {
 			t.Errorf("%s\n got %s", text, got)

@@ -397,8 +397,7 @@ spec:
                         clients to pay rather than retry
                       x-kubernetes-int-or-string: true
                     timezone:
-                      description: time zone of a quota's calendar, such as Europe/Berlin.
-                        A quota by customer defaults to usage.timezone
+                      description: time zone of a quota's calendar, such as Europe/Berlin
                       x-kubernetes-int-or-string: true
                     when:
                       description: CEL condition; the policy applies only to requests

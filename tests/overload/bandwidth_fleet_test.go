@@ -251,7 +251,7 @@ func TestLongFleetBandwidthThroughFailures(t *testing.T) {
 	f.expect(3*time.Second, flow, total)
 
 	t.Log("the rule becomes local at one gateway")
-	f.Nodes[1].Rewrite(t, "upload: 1MiB, scope: cluster", "upload: 1MiB")
+	f.Nodes[1].Rewrite(t, "upload: 1MiB, scope: cluster", "upload: 1MiB, scope: local")
 	f.Nodes[1].Signal(syscall.SIGHUP)
 	harness.Eventually(t, 5*time.Second, "the other gateway says that the rule is not shared", func() bool {
 		return strings.Contains(f.downloadView(0, "each").Unshared, "on node-1")

@@ -133,13 +133,14 @@ func checkPackage(t *testing.T, dir string) {
 	term.Run(dpkg+"--install weir.deb", 0, "systemctl enable --now weir")
 	checkInstalled(t, dir+"/root/usr")
 
-	// Run the unit's command as the unit's user, with the packaged configuration.
+	// Run the unit's command as the unit's user, with the variable that systemd sets and the packaged configuration.
 	unit, err := os.ReadFile(dir + "/root/usr/lib/systemd/system/weir.service")
 	harness.NoError(t, err)
 	setting := func(key string) string {
 		return string(regexp.MustCompile(`(?m)^` + key + `=(.*)`).FindSubmatch(unit)[1])
 	}
-	asService := "chroot --userspec=" + setting("User") + " root /bin/env -C " + setting("WorkingDirectory") + " "
+	asService := "chroot --userspec=" + setting("User") + " root /bin/env -C " + setting("WorkingDirectory") +
+		" STATE_DIRECTORY=/var/lib/" + setting("StateDirectory") + " "
 	term.Run(`echo '  - {name: monthly, algorithm: quota, limit: 1000, window: month}' >>root/etc/weir/config.yaml`, 0)
 	term.Run(asService+setting("ExecReload"), 0)
 	_, stop := term.Start(asService+setting("ExecStart"), "msg=ready")

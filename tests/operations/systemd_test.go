@@ -61,7 +61,7 @@ func bootMachines(t *testing.T, n int, home string) (all []machine) {
 
 func bootMachine(term harness.Terminal, name string) machine {
 	t := term.T
-	cgroup := fmt.Sprintf("weir-test-%d-%s", os.Getpid(), name)
+	cgroup := fmt.Sprintf("weir-test-%d-%s-%s", os.Getpid(), filepath.Base(t.Name()), name)
 	var log harness.LockedBuffer
 	cmd := exec.Command("unshare", "--mount", "bash", "-ec", boot, name)
 	cmd.Dir = term.Dir

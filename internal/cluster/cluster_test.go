@@ -166,7 +166,11 @@ func TestCrashAndRestartElsewhere(t *testing.T) {
 
 func TestCrashIsNoticed(t *testing.T) {
 	t.Parallel()
-	a, b, c := three(t, nil)
+	a, b, c := three(t, func(cfg *Config) {
+		if cfg.Name == "c" { // Its port lies free for seconds, in which another test could take it on 127.0.0.1.
+			cfg.Bind = "127.0.0.3:0"
+		}
+	})
 	at := c.transport.advertise.String()
 	c.Close()
 	crash := time.Now()

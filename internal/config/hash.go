@@ -41,7 +41,9 @@ func (c *Config) withFormerDefaults() *Config {
 	if former.DefaultScope == "local" {
 		former.DefaultScope = ""
 	}
-	former.Node.DataDir = cmp.Or(c.source.relativeDataDir, c.Node.DataDir)
+	if c.Node.DataDir != "" { // The fleet's hash has cleared the key.
+		former.Node.DataDir = cmp.Or(c.source.relativeDataDir, c.Node.DataDir)
+	}
 	if plain := c.source.plainShutdown; plain != 0 {
 		former.ShutdownTimeout = min(c.ShutdownTimeout, plain) // The fleet's hash has cleared the key.
 	}

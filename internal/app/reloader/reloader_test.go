@@ -167,6 +167,20 @@ func TestValidateChangesNothing(t *testing.T) {
 	f.expect("a")
 }
 
+func TestFleetHashIgnoresARelativeDataDir(t *testing.T) {
+	hashWith := func(dataDir string) string {
+		file := filepath.Join(t.TempDir(), "config.yaml")
+		text := "listeners: [{name: web, address: ':8000'}]\nnode: {data_dir: '" + dataDir + "'}"
+		must(t, os.WriteFile(file, []byte(text), 0o600))
+		conf, err := config.Source{Name: file}.Load()
+		must(t, err)
+		return fleetHash(conf)
+	}
+	if relative, absolute := hashWith("gw-1.data"), hashWith("/var/lib/weir"); relative != absolute {
+		t.Errorf("the fleet's hash is %s with a relative data_dir, want %s as with an absolute one", relative, absolute)
+	}
+}
+
 func TestFleetHashIgnoresAGatewaysOwnSections(t *testing.T) {
 	f := newFixture(t)
 	first := f.Active()

@@ -89,3 +89,25 @@ func TestRemoteJoinNeedsAReachableAddress(t *testing.T) {
 	warnsNot(t, openRoute+cluster+"advertise: 10.0.0.1}")
 	warnsNot(t, openRoute+"cluster: {enabled: true, join: ['localhost:7947', 127.0.0.2]}")
 }
+
+func TestDefaultScopeChangesTheHashOnlyThroughALimit(t *testing.T) {
+	hashOf := func(keys, scope string) string {
+		t.Helper()
+		c, err := Parse("f", []byte(keys+`
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+routes: [{name: all, respond: {body: ok}}]
+cluster: {enabled: true}
+policies: [{name: p, limit: 1, `+scope+`}]`), noEnv)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Hash()
+	}
+	const former = "default_scope: local"
+	if got, want := hashOf("", "scope: cluster"), hashOf(former, "scope: cluster"); got != want {
+		t.Errorf("with a written scope, the hash is %s, want %s as with the former default", got, want)
+	}
+	if hashOf("", "") == hashOf(former, "") {
+		t.Error("a shared limit has the hash of a local one")
+	}
+}

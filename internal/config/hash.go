@@ -38,7 +38,7 @@ func (c *Config) Hash() string {
 // its hash, and a fleet reports no difference during an upgrade.
 func (c *Config) withFormerDefaults() *Config {
 	former := *c
-	if former.DefaultScope == "local" {
+	if former.DefaultScope == "local" || !c.given["default_scope"] { // A limit that follows it differs by its own scope.
 		former.DefaultScope = ""
 	}
 	if c.Node.DataDir != "" { // The fleet's hash has cleared the key.

@@ -42,11 +42,11 @@ func withoutCode(path string) ([]byte, error) {
 
 // needsBody reports whether f is named init, is generic, or is a method of a generic type.
 func needsBody(f *ast.FuncDecl) bool {
-	if f.Name.Name == "init" {
+	if f.Name.Name == "init" || f.Type.TypeParams != nil {
 		return true
 	}
 	if f.Recv == nil {
-		return f.Type.TypeParams != nil
+		return false
 	}
 	receiver := f.Recv.List[0].Type
 	if pointer, ok := receiver.(*ast.StarExpr); ok {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestWithoutCode(t *testing.T) {
-	const kept = "package p\nfunc init() {}\nfunc G[T any]() {}\nfunc (*L[T]) M() {}\nfunc asm()\n"
+	const kept = "package p\nfunc init() {}\nfunc G[T any]() {}\nfunc (*L[T]) M() {}\nfunc (*T) G[U any]() {}\nfunc asm()\n"
 	path := filepath.Join(t.TempDir(), "p.go")
 	if err := os.WriteFile(path, []byte(kept+"func F(n int) int { return n }\nfunc (t *T) M() {}\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 Gateway API 1.7 deprecates sessionPersistence on rules, but routes still use it.
+
 package translate
 
 import (

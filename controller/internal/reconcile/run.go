@@ -48,12 +48,12 @@ func Run(ctx context.Context, cluster *rest.Config, o Options) error {
 	if err != nil {
 		return fmt.Errorf("connect to the cluster: %w", err)
 	}
-	c := &controller{Options: o, changed: make(chan struct{}, 1)}
+	c := &controller{Options: o, changed: newSignal(), progressed: newSignal()}
 	if c.source, err = newSource(ctx, m, o.Log, c.handler()); err != nil {
 		return err
 	}
 	c.writer = &writer{client: m.GetClient(), live: m.GetAPIReader(), label: o.Label(), log: o.Log, written: map[objectID]record{}}
-	c.poller = newPoller(fetchReport, c.wake)
+	c.poller = newPoller(fetchReport, c.progressed.send)
 	c.statuses = newStatusWriter(m.GetClient().Status(), o.Log)
 	err = errors.Join(m.AddHealthzCheck("process", healthz.Ping), m.AddReadyzCheck("first-pass", c.checkReady), m.Add(c))
 	if err != nil {
@@ -71,25 +71,34 @@ type controller struct {
 	statuses *statusWriter
 	checks   checkCache
 
-	changed      chan struct{}
+	changed      signal
+	progressed   signal // A pod's report, or an update that the controller has probably written itself.
 	hasPassed    atomic.Bool
 	waitingSince time.Time // It is zero unless pods are about to load a new configuration.
 }
 
-func (c *controller) wake() {
+// signal wakes a loop. Several sends may wake it only once.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
 	select {
-	case c.changed <- struct{}{}:
-	default: // The pending pass will see this change too.
+	case s <- struct{}{}:
+	default:
 	}
 }
 
 func (c *controller) handler() toolscache.ResourceEventHandler {
 	return toolscache.ResourceEventHandlerFuncs{
-		AddFunc:    func(any) { c.wake() },
-		DeleteFunc: func(any) { c.wake() },
+		AddFunc:    func(any) { c.changed.send() },
+		DeleteFunc: func(any) { c.changed.send() },
 		UpdateFunc: func(before, after any) {
-			if matters(before, after) {
-				c.wake()
+			switch {
+			case isEcho(before, after):
+				c.progressed.send()
+			case matters(before, after):
+				c.changed.send()
 			}
 		},
 	}
@@ -117,22 +126,36 @@ func (c *controller) Start(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { c.poller.run(ctx) })
-	tasks.Go(func() { c.statuses.run(ctx, c.wake) })
+	tasks.Go(func() { c.statuses.run(ctx, c.changed.send) })
 
 	again := time.NewTimer(0)
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.changed:
-		case <-again.C:
-		}
+	for c.awaitPass(ctx, again.C) {
 		if delay := c.pass(ctx); delay > 0 {
 			again.Reset(delay)
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(passGap):
+		}
+	}
+	return nil
+}
+
+// awaitPass waits until a pass is due. It reports false if ctx has ended.
+func (c *controller) awaitPass(ctx context.Context, again <-chan time.Time) bool {
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-c.changed:
+			return true
+		case <-again:
+			return true
+		case <-c.progressed:
+			// While statuses wait for pods, a pass would discard them, and the last one has already set the timer.
+			if c.waitingSince.IsZero() || !c.poller.isLoading(c.poller.reports()) {
+				return true
+			}
 		}
 	}
 }

@@ -128,9 +128,20 @@ func matters(before, after any) bool {
 	case *corev1.ConfigMap:
 		return !equality.Semantic.DeepEqual(before.(*corev1.ConfigMap).Data, after.Data)
 	case *corev1.Secret:
-		return after.Labels[workload.ControllerLabel] != "" || !equality.Semantic.DeepEqual(before.(*corev1.Secret).Data, after.Data)
+		return !equality.Semantic.DeepEqual(before.(*corev1.Secret).Data, after.Data)
 	}
 	return true
+}
+
+// isEcho reports whether an update looks like one of the controller's own writes: of its Secret, or of a route's status.
+func isEcho(before, after any) bool {
+	switch after := after.(type) {
+	case *corev1.Secret:
+		return after.Labels[workload.ControllerLabel] != ""
+	case *unstructured.Unstructured:
+		return versionOf(after) == versionOf(before.(*unstructured.Unstructured))
+	}
+	return false
 }
 
 // source reads the translation's input from the manager's cache.

@@ -18,7 +18,7 @@ import (
 type statusWriter struct {
 	client client.SubResourceWriter
 	log    *slog.Logger
-	wake   chan struct{}
+	wake   signal
 
 	mu    sync.Mutex
 	queue []client.Object
@@ -41,7 +41,7 @@ func attemptOf(object client.Object) attempt {
 }
 
 func newStatusWriter(c client.SubResourceWriter, log *slog.Logger) *statusWriter {
-	return &statusWriter{client: c, log: log, wake: make(chan struct{}, 1)}
+	return &statusWriter{client: c, log: log, wake: newSignal()}
 }
 
 // replace makes objects the statuses that remain to be written.
@@ -58,10 +58,7 @@ func (w *statusWriter) replace(objects []client.Object) {
 		}
 	}
 	w.tried = tried
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	w.wake.send()
 }
 
 func (w *statusWriter) next() client.Object {

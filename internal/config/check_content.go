@@ -163,9 +163,11 @@ func (k *checker) checkCompress(r *Route, path string) {
 			k.fault(at, "the algorithm %s appears twice: remove one", name)
 		}
 	}
-	for i, t := range c.Types {
-		if _, err := compress.NewRules([]string{t}, 0); err != nil {
-			k.fault(fmt.Sprintf("%s.types[%d]", path, i), "%v", err)
+	if k.given(path + ".types") {
+		for i, t := range c.Types {
+			if _, err := compress.NewRules([]string{t}, 0); err != nil {
+				k.fault(fmt.Sprintf("%s.types[%d]", path, i), "%v", err)
+			}
 		}
 	}
 	if !c.Enabled {

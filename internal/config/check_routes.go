@@ -276,7 +276,11 @@ func (k *checker) checkFieldMatch(m *FieldMatch, path string, header bool) {
 	k.checkRegex(path+".regex", m.Regex)
 }
 
+// checkRegex returns nil for an empty or invalid text.
 func (k *checker) checkRegex(path, text string) *regexp.Regexp {
+	if text == "" {
+		return nil
+	}
 	re, err := regexp.Compile(text)
 	if err != nil {
 		k.fault(path, "%s is not a valid regular expression (RE2): %s", quote(text), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
@@ -297,7 +301,7 @@ func (k *checker) checkRewrite(w *Rewrite, path string) {
 	if w.To != "" && w.Regex == "" {
 		k.fault(path+".regex", "is missing: rewrite.to requires a regex to match")
 	}
-	if re := k.checkRegex(path+".regex", w.Regex); re != nil && w.Regex != "" {
+	if re := k.checkRegex(path+".regex", w.Regex); re != nil {
 		k.checkGroups(path+".to", w.To, re)
 	}
 	k.checkSentMethod(path+".method", w.Method)

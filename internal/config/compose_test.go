@@ -398,3 +398,15 @@ func TestExceptionToAGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestMediaTypesOfSharedSettingsAreChecked(t *testing.T) {
+	_, err := Parse("test.yaml", []byte(`
+listeners: [{name: web, address: ":8000"}]
+pools: [{name: app, demo: {}}]
+route_settings: {small: {compress: {enabled: true, types: [text]}}}
+routes: [{name: app, pool: app, use: [small]}]
+`), noEnv)
+	if err == nil || !strings.Contains(err.Error(), `"text" is not a valid media type`) {
+		t.Errorf("got %v, want an error about the media type", err)
+	}
+}

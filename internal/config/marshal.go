@@ -51,6 +51,8 @@ type dumper struct {
 	mostAddresses int             // A longer address file of these lists appears as its path.
 
 	keepsAuto bool // Listed auto keys appear even if they are nil or sparse.
+
+	omitsDefaultSections bool
 }
 
 // dumperFor returns a dumper that shortens the address lists of a document, which may be nil.
@@ -71,6 +73,9 @@ func (d dumper) redact(c *Config) any {
 var plainly = dumper{secret: Secret.String}
 
 func (d dumper) dump(v reflect.Value) any {
+	if isKeys(v.Type()) { // Interface would copy the whole section.
+		return d.dumpStruct(v)
+	}
 	switch x := v.Interface().(type) {
 	case Secret:
 		return d.secret(x)
@@ -91,8 +96,6 @@ func (d dumper) dump(v reflect.Value) any {
 		v = reflect.ValueOf(d.lists.Shorten(x, d.mostAddresses))
 	}
 	switch v.Kind() {
-	case reflect.Struct:
-		return d.dumpStruct(v)
 	case reflect.Pointer:
 		return d.dump(v.Elem())
 	case reflect.Slice:
@@ -125,12 +128,15 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		return d.dump(v.Field(l.alone.index))
 	}
 	o := make(object, 0, len(l.fields))
-	respond, isRespond := v.Interface().(Respond)
-	policy, _ := v.Interface().(Policy)
-	override, _ := v.Interface().(Override)
+	respond, isRespond := reflect.TypeAssert[Respond](v)
+	policy, _ := reflect.TypeAssert[Policy](v)
+	override, _ := reflect.TypeAssert[Override](v)
 	for i := range l.fields {
 		f := &l.fields[i]
 		value := v.Field(f.index)
+		if d.omitsDefaultSections && isKeys(f.typ) && reflect.DeepEqual(value.Interface(), l.defaults.Field(f.index).Interface()) {
+			continue
+		}
 		isKept := d.keepsAuto && f.auto == autoListed
 		if isKept && value.Kind() == reflect.Pointer && value.IsNil() {
 			o = append(o, member{f.key, autoWord})

@@ -57,6 +57,10 @@ var (
 
 // resolve is decoder.resolve with placeholders. It records the value's reference.
 func (r *Review) resolve(d *decoder, written string, t reflect.Type, f *field) (text, problem string) {
+	isFile := strings.HasPrefix(written, "file:")
+	if t != secretType && !isFile && !strings.Contains(written, "$") {
+		return written, ""
+	}
 	path := d.where()
 	var unset []string
 	var isGiven bool
@@ -70,7 +74,6 @@ func (r *Review) resolve(d *decoder, written string, t reflect.Type, f *field) (
 		unset = append(unset, reference)
 		return r.word(reference, f.key == "address" && strings.HasSuffix(written, ":"+reference)), true
 	}, f.template)
-	isFile := strings.HasPrefix(written, "file:")
 	reference := Reference{Text: Secret(written), Shown: written}
 	if isGiven || t == secretType { // A default may be a secret, and redaction doesn't see one that is unused.
 		reference.Shown = variable.ReplaceAllString(written, "$${$1}")

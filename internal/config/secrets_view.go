@@ -113,7 +113,7 @@ func (r redactor) keyID(text string) string {
 
 // fromCredential reports whether a variable that is named like a credential went into a value.
 func (r redactor) fromCredential(value string) bool {
-	if r.source == nil {
+	if r.source == nil || r.source.expanded[value] == "" {
 		return false
 	}
 	references := variable.FindAllStringSubmatch(r.source.expanded[value], -1)
@@ -226,7 +226,9 @@ func (s *Secrets) Hider(part any) func(text string) string {
 			secrets.add(secret)
 		}
 	}}
-	r.tree("", dumperFor(s.source, 1).dump(reflect.ValueOf(part).Elem()), false) // Address files hold no secrets.
+	d := dumperFor(s.source, 1) // Address files hold no secrets, and neither do defaults.
+	d.omitsDefaultSections = true
+	r.tree("", d.dump(reflect.ValueOf(part).Elem()), false)
 	return func(text string) string {
 		if strings.Contains(text, brokenExpression) { // it may have misspelled the secret dimension
 			text = literals.hide(text)

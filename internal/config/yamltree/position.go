@@ -69,7 +69,7 @@ func Locate(root *yaml.Node, path string) (n *yaml.Node, given bool) {
 	n = Follow(root)
 	for _, step := range Steps(path) {
 		var next *yaml.Node
-		if i, err := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(step, "["), "]")); err == nil && step[0] == '[' {
+		if i, isIndex := indexOf(step); isIndex {
 			if n.Kind == yaml.SequenceNode && i < len(n.Content) {
 				next = n.Content[i]
 			}
@@ -82,6 +82,16 @@ func Locate(root *yaml.Node, path string) (n *yaml.Node, given bool) {
 		n = next
 	}
 	return n, !IsNull(n)
+}
+
+// indexOf reads a step such as [2].
+func indexOf(step string) (index int, isIndex bool) {
+	digits, hasBracket := strings.CutPrefix(step, "[")
+	if !hasBracket {
+		return 0, false
+	}
+	index, err := strconv.Atoi(strings.TrimSuffix(digits, "]"))
+	return index, err == nil
 }
 
 // Steps splits routes[2].match.path into routes, [2], match, path.

@@ -89,6 +89,13 @@ func (s signal) send() {
 	}
 }
 
+func (s signal) clear() {
+	select {
+	case <-s:
+	default:
+	}
+}
+
 func (c *controller) handler() toolscache.ResourceEventHandler {
 	return toolscache.ResourceEventHandlerFuncs{
 		AddFunc:    func(any) { c.changed.send() },
@@ -130,6 +137,9 @@ func (c *controller) Start(ctx context.Context) error {
 
 	again := time.NewTimer(0)
 	for c.awaitPass(ctx, again.C) {
+		// The pass sees everything that has happened so far.
+		c.changed.clear()
+		c.progressed.clear()
 		if delay := c.pass(ctx); delay > 0 {
 			again.Reset(delay)
 		}

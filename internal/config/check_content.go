@@ -163,7 +163,7 @@ func (k *checker) checkCompress(r *Route, path string) {
 			k.fault(at, "the algorithm %s appears twice: remove one", name)
 		}
 	}
-	if k.given(path + ".types") {
+	if k.given(path + ".types") { // The default list is long, and valid.
 		for i, t := range c.Types {
 			if _, err := compress.NewRules([]string{t}, 0); err != nil {
 				k.fault(fmt.Sprintf("%s.types[%d]", path, i), "%v", err)

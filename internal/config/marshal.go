@@ -52,7 +52,7 @@ type dumper struct {
 
 	keepsAuto bool // Listed auto keys appear even if they are nil or sparse.
 
-	omitsDefaultSections bool
+	omitsDefaultSections bool // a shortcut for the search for secrets
 }
 
 // dumperFor returns a dumper that shortens the address lists of a document, which may be nil.

@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2027-01-08T10:34:06Z"
+date: "2027-01-09T17:22:52Z"
 gatewayAPIChannel: experimental
 gatewayAPIVersion: v1.7.1
 implementation:
@@ -8,7 +8,7 @@ implementation:
   organization: weir
   project: weir
   url: https://weir.invalid
-  version: 0.10.0-dev
+  version: 0.10.0
 kind: ConformanceReport
 mode: default
 profiles:

@@ -51,8 +51,8 @@ func TestCheckRefusesADryRun(t *testing.T) {
 	w.ExpectCall(200, "POST check?dry_run=false", check, `"remaining": 49`)
 }
 
+// This test isn't parallel, because its call needs a second of CPU, and can time out among busy gateways.
 func TestPoliciesThatDoNotFitChangeNothing(t *testing.T) {
-	t.Parallel()
 	w := harness.Start(t, strings.Replace(apiConfig, "name: gw-1", "name: gw-1, limiter_memory: 16MiB", 1), nil)
 	var items []string
 	for i := range 1500 {

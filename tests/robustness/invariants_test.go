@@ -91,13 +91,13 @@ func noRefusalWhileUnitsAreLeft(h *history, c call) string {
 	return ""
 }
 
-// Only a strict policy may refuse because another gateway is late.
+// Only a strict policy may refuse because another gateway is late. The others may if more requests wait than fit.
 func noRetryWithinTheLimit(h *history, c call) string {
 	if c.outcome != retry || firstPlan().find(c.policy).strict {
 		return ""
 	}
 	known := h.horizon(c, c.from-newsTime, apart, stalled)
-	needed := h.atMost(c, known) + c.cost
+	needed := h.atMost(c, known) + c.cost + h.competing(c)
 	if isSeats(c) {
 		needed = 1
 		for _, o := range h.calls[c.counter] {
@@ -179,6 +179,8 @@ func TestJudge(t *testing.T) {
 	}
 	kill := event{kind: killed, gateway: "a", span: at(500)}
 	spent := units(0, "a", 600, granted)
+	nearly := units(0, "a", 599, granted)
+	turnedAway := late(units(100, "b", 1, retry))
 	for _, c := range []struct {
 		name   string
 		calls  []call
@@ -191,6 +193,12 @@ func TestJudge(t *testing.T) {
 		{name: "told to retry", calls: []call{units(0, "b", 1, retry)}, broken: true},
 		{name: "told to retry by a strict policy", calls: []call{under("quota", units(0, "b", 1, retry))}},
 		{name: "told to retry beside a reservation", calls: []call{refunded, units(5, "b", 1, retry)}},
+		{name: "two wait for the last unit", calls: []call{nearly, turnedAway, late(units(110, "c", 1, retry))}},
+		{name: "a larger request waits for it too", calls: []call{nearly, turnedAway, late(units(110, "c", 2, refused))}},
+		{name: "two wait, and both fit", calls: []call{units(0, "a", 598, granted), turnedAway, late(units(110, "c", 1, retry))}, broken: true},
+		{name: "two wait in turn", calls: []call{nearly, turnedAway, late(units(900, "c", 1, retry))}, broken: true},
+		{name: "a larger request is refused at once", calls: []call{nearly, turnedAway, units(110, "c", 2, refused)}, broken: true},
+		{name: "two are told to retry at once", calls: []call{nearly, units(100, "b", 1, retry), units(100, "c", 1, retry)}, broken: true},
 		{name: "a free seat is refused", calls: []call{seat(0), under("seats", units(5, "b", 1, retry))}, broken: true},
 		{name: "one over, late", calls: []call{spent, late(units(1, "b", 1, granted))}},
 		{name: "one over, late, at one gateway", calls: []call{spent, late(units(1, "a", 1, granted))}, broken: true},

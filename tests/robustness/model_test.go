@@ -76,6 +76,20 @@ func (h *history) grantedLate(c call) (units int64) {
 	return units
 }
 
+// competing sums the costs of the other requests that waited in vain beside c, if c waited until its time was up.
+func (h *history) competing(c call) (units int64) {
+	if !c.isLate() {
+		return 0
+	}
+	for _, o := range h.calls[c.counter] {
+		waited := o.outcome == retry || (o.outcome == refused && o.to >= c.to)
+		if o != c && waited && o.overlaps(c.span) {
+			units += o.cost
+		}
+	}
+	return units
+}
+
 // atLeast sums the grants of c's counter that had ended at its gateway by own, and at the others by others.
 func (h *history) atLeast(c call, own, others time.Duration) (units int64) {
 	for _, o := range h.calls[c.counter] {

@@ -106,10 +106,14 @@ func (g *gateway) listenerLimit(key string) string {
 
 // applyCaps lowers what exceeds the max of one of the entry's Policies. That includes defaults.
 func (d *draft) applyCaps(e *entry, route *weirconf.Route, inherited values) {
+	policies := slices.Concat(e.rule.policies, e.inherited())
+	if !slices.ContainsFunc(policies, func(p *policy) bool { return len(p.caps) > 0 }) {
+		return
+	}
 	limit := func(path string, own *string, compare func(a, b string) int, defaults ...string) {
 		value := cmp.Or(*own, inherited.text(path), slices.MaxFunc(defaults, compare))
 		var lowest *policy
-		for _, p := range slices.Concat(e.rule.policies, e.inherited()) {
+		for _, p := range policies {
 			if most := p.caps.text(path); most != "" && compare(value, most) > 0 {
 				value = most
 				lowest = p

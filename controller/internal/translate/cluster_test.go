@@ -164,6 +164,18 @@ func (c *cluster) store(result *Result) {
 	}
 }
 
+// expectNoChange checks that a translation agrees with an earlier one, whose statuses have been stored.
+func (c *cluster) expectNoChange(earlier *Result) {
+	c.t.Helper()
+	result := c.translate()
+	for _, object := range result.Statuses {
+		c.t.Errorf("a status is written again:\n%s", describeStatus(object))
+	}
+	if !slices.EqualFunc(result.Fleets, earlier.Fleets, func(a, b Fleet) bool { return a.Revision == b.Revision }) {
+		c.t.Errorf("the configuration has changed:\n%.3000s", c.describe(result, false))
+	}
+}
+
 func (c *cluster) filesOf(fleet Fleet) bundle.Files {
 	for _, object := range fleet.Objects {
 		if secret, ok := object.(*corev1.Secret); ok {

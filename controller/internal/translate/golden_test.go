@@ -55,9 +55,7 @@ func TestGolden(t *testing.T) {
 
 			c.store(result)
 			c.input.Now = epoch.Add(time.Hour)
-			for _, object := range c.translate().Statuses {
-				t.Errorf("a status is written again:\n%s", describeStatus(object))
-			}
+			c.expectNoChange(result)
 		})
 	}
 }

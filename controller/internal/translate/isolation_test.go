@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,6 +88,10 @@ func (c *cluster) viewOf(namespace string) string {
 			view.WriteString(describeStatus(object))
 		}
 	}
+	later := *c // Once they are stored, statuses are missing from the next view.
+	later.objects = slices.Clone(c.objects)
+	later.store(result)
+	later.expectNoChange(result)
 	return view.String()
 }
 

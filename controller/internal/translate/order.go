@@ -41,9 +41,9 @@ type entry struct {
 func listenerName(port int32) string { return fmt.Sprint("port-", port) }
 
 // entries returns the Gateway's routes in order of precedence.
-func (g *gateway) entries() []entry {
+func (g *gateway) entries(bindings []*binding) []entry {
 	var entries []entry
-	for _, b := range g.bindings {
+	for _, b := range bindings {
 		if b.tooLarge == nil {
 			entries = append(entries, b.entries()...)
 		}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -101,8 +100,7 @@ func (g *gateway) checkParameters(check func([]byte) config.Faults) *problem {
 				message = fault.Path + ": the parameters cannot name routes, because a team could delete them: use a Policy"
 			}
 			messages = append(messages, message)
-			if found := itemPath.FindStringSubmatch(fault.Path); found != nil && found[1] == "routes" {
-				index, _ := strconv.Atoi(found[2]) // The pattern permits only digits.
+			if list, index := itemOf(fault); list == "routes" {
 				isPartial[g.samples[index]] = true
 			}
 		}

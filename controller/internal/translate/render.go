@@ -41,11 +41,11 @@ type limitOwner struct {
 	index  int // It is the limit's index in the Policy.
 }
 
-// render returns the Gateway's whole configuration.
-func (g *gateway) render() *draft {
+// render returns the Gateway's configuration with the given routes.
+func (g *gateway) render(bindings []*binding) *draft {
 	d := &draft{gateway: g, files: bundle.Files{}, settings: map[string]any{}, sessions: map[*pool]values{}, warnings: warnings{}}
 	d.addListeners()
-	d.entries = g.entries()
+	d.entries = g.entries(bindings)
 	routesOf := map[*policy][]string{}
 	used := map[*pool]bool{}
 	for i := range d.entries {
@@ -64,7 +64,7 @@ func (g *gateway) render() *draft {
 			d.warnings.add(e.binding, e.rule.label+": "+warning)
 		}
 	}
-	for _, b := range g.bindings {
+	for _, b := range bindings {
 		d.addSessions(b)
 	}
 	for _, guard := range d.guards {

@@ -24,10 +24,10 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 	}
 	g.checkSettingNames()
 	g.boundLimits()
+	g.recheckInvalidRoutes(check)
 	for {
-		d := g.render()
-		files := maps.Clone(d.files)
-		files[bundle.Main] = d.Text()
+		d := g.render(g.bindings)
+		files := d.bundle()
 		if load(files, d.weight()) > 1 {
 			if !d.evict() {
 				g.refusal = problemf(gatewayv1.GatewayReasonInvalidParameters, "the parameters alone are too large for a Secret")
@@ -51,6 +51,13 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 			return
 		}
 	}
+}
+
+// bundle returns the configuration file and its certificates.
+func (d *draft) bundle() bundle.Files {
+	files := maps.Clone(d.files)
+	files[bundle.Main] = d.Text()
+	return files
 }
 
 func (d *draft) backendNamespaces() []string {
@@ -107,15 +114,19 @@ func (g *gateway) unusableSettings() map[*policy]*problem {
 // itemPath matches the start of a path such as routes[2].match.path.
 var itemPath = regexp.MustCompile(`^(\w+)\[(\d+)\]`)
 
-// blame takes out the object that has caused an error. It reports false if that is none of the teams' objects.
-func (d *draft) blame(fault config.Fault, check func([]byte) config.Faults) bool {
+// itemOf returns the list and the index of the item that has an error. The list is "" if the error is elsewhere.
+func itemOf(fault config.Fault) (list string, index int) {
 	found := itemPath.FindStringSubmatch(fault.Path)
 	if found == nil {
-		return false
+		return "", 0
 	}
-	list := found[1]
-	index, _ := strconv.Atoi(found[2]) // The pattern permits only digits.
-	switch list {
+	index, _ = strconv.Atoi(found[2]) // The pattern permits only digits.
+	return found[1], index
+}
+
+// blame takes out the object that has caused an error. It reports false if that is none of the teams' objects.
+func (d *draft) blame(fault config.Fault, check func([]byte) config.Faults) bool {
+	switch list, index := itemOf(fault); list {
 	case "routes":
 		if index < len(d.entries) {
 			return d.blameRoute(index, fault, check)

@@ -1,0 +1,54 @@
+package translate
+
+import (
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"weir/internal/config"
+	"weir/internal/config/bundle"
+)
+
+// recheckInvalidRoutes validates the routes whose status has an error, without the others. A route may stay invalid for months,
+// and finding its error in the whole configuration would make every other team's change wait for a second validation.
+func (g *gateway) recheckInvalidRoutes(check func([]byte) config.Faults) {
+	invalid := slices.DeleteFunc(slices.Clone(g.bindings), func(b *binding) bool { return !b.hasInvalidStatus() })
+	if len(invalid) == 0 {
+		return
+	}
+	d := g.render(invalid)
+	files := d.bundle()
+	if load(files, d.weight()) > 1 {
+		return
+	}
+	faults := check(files[bundle.Main])
+	// Any other error may depend on the routes that are left out. Stopping only the rules would hide it.
+	if slices.ContainsFunc(faults, func(fault config.Fault) bool { return !d.isInRule(fault, check) }) {
+		return
+	}
+	for _, fault := range faults {
+		d.blame(fault, check)
+	}
+}
+
+// hasInvalidStatus reports whether the route's stored status says that a rule is invalid.
+func (r *route) hasInvalidStatus() bool {
+	for _, parent := range *parentsOf(r.Object) {
+		for _, c := range parent.Conditions {
+			if c.Reason == string(gatewayv1.RouteReasonUnsupportedValue) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isInRule reports whether an error is in what a rule says itself, rather than in its Policies.
+func (d *draft) isInRule(fault config.Fault, check func([]byte) config.Faults) bool {
+	list, index := itemOf(fault)
+	if list != "routes" || index >= len(d.entries) || d.entries[index].rule == nil {
+		return false
+	}
+	written := d.Routes[index]
+	return len(written.Use) == 0 || len(check(withoutPolicies(written).Text())) > 0
+}

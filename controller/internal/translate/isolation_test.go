@@ -71,7 +71,8 @@ func repeat(n int, document func(i int) string) string {
 	return strings.Join(documents, "\n---\n")
 }
 
-// viewOf returns the lines of the configuration and the statuses that belong to a namespace.
+// viewOf returns the lines of the configuration and the statuses that belong to a namespace. It also checks that the next pass
+// would change neither.
 func (c *cluster) viewOf(namespace string) string {
 	result := c.settle()
 	if len(result.Fleets) != 1 {

@@ -6,36 +6,33 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/internal/config"
-	"weir/internal/config/bundle"
 )
 
 // recheckInvalidRoutes validates the routes whose status has an error, without the others. A route may stay invalid for months,
 // and finding its error in the whole configuration would make every other team's change wait for a second validation.
-func (g *gateway) recheckInvalidRoutes(check func([]byte) config.Faults) {
+func (g *gateway) recheckInvalidRoutes(check func([]byte) config.Faults) (hasBlamed bool) {
 	invalid := slices.DeleteFunc(slices.Clone(g.bindings), func(b *binding) bool { return !b.hasInvalidStatus() })
 	if len(invalid) == 0 {
-		return
+		return false
 	}
 	d := g.render(invalid)
-	files := d.bundle()
-	if load(files, d.weight()) > 1 {
-		return
-	}
-	faults := check(files[bundle.Main])
-	// Any other error may depend on the routes that are left out. Stopping only the rules would hide it.
+	faults := check(d.Text())
+	// An error in a Policy may depend on the routes that are left out. It would go unreported if its rule failed first.
 	if slices.ContainsFunc(faults, func(fault config.Fault) bool { return !d.isInRule(fault, check) }) {
-		return
+		return false
 	}
 	for _, fault := range faults {
 		d.blame(fault, check)
 	}
+	return len(faults) > 0
 }
 
 // hasInvalidStatus reports whether the route's stored status says that a rule is invalid.
 func (r *route) hasInvalidStatus() bool {
 	for _, parent := range *parentsOf(r.Object) {
 		for _, c := range parent.Conditions {
-			if c.Reason == string(gatewayv1.RouteReasonUnsupportedValue) {
+			isAboutRules := c.Type == accepted || c.Type == string(gatewayv1.RouteConditionPartiallyInvalid)
+			if isAboutRules && c.Reason == string(gatewayv1.RouteReasonUnsupportedValue) {
 				return true
 			}
 		}

@@ -2,6 +2,8 @@ package translate
 
 import (
 	"bytes"
+	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +23,7 @@ func TestAKnownInvalidRuleCostsNoSecondValidation(t *testing.T) {
 	for name, objects := range map[string][]string{
 		"the only rule":        {invalid},
 		"beside a valid rule":  {strings.Replace(invalid, "rules: [", "rules: [{matches: [{path: {value: /a}}]}, ", 1)},
+		"in the match":         {strings.Replace(badRoute("app", ""), "bad.example", strings.Repeat("a", 64), 1)},
 		"with a valid setting": {invalid, badPolicy("p", "HTTPRoute", "use: [slow]")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,7 +51,7 @@ func TestAKnownInvalidRuleDoesNotHideItsPolicysError(t *testing.T) {
 		"Service":   "connections: {max: 0}",
 	} {
 		c := newCluster(t, sharedGateway, badRoute("app", invalidHost), badPolicy("p", kind, spec))
-		if view := c.viewOf("bad"); !strings.Contains(view, "Accepted=False Invalid") { // viewOf translates twice, and compares.
+		if view := c.viewOf("bad"); !strings.Contains(view, "Accepted=False Invalid") {
 			t.Errorf("the Policy on the %s has no error:\n%s", kind, view)
 		}
 	}
@@ -65,5 +68,28 @@ func TestAValidRuleServesDespiteAnOldStatus(t *testing.T) {
 	got := c.filesOf(c.translate().Fleets[0])[bundle.Main]
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
 		t.Errorf("the old status changes the configuration (-want +got):\n%s", diff)
+	}
+}
+
+// The bad team is the larger one with its invalid rule, and the smaller one without it.
+func TestAKnownInvalidRuleDoesNotDecideWhoIsEvicted(t *testing.T) {
+	filling := func(header string, percent int) string {
+		var rules []string
+		for i := range percent {
+			var noise strings.Builder
+			for range bundle.MaxPacked / 100 / 16 { // Each text has 16 random bytes.
+				noise.WriteString(rand.Text())
+			}
+			rules = append(rules, fmt.Sprintf(`{backendRefs: [{name: app, port: 80}], matches: [{path: {value: /%s%d}}],
+  filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: %[1]s, value: %[3]s}]}}]}, `, header, i, noise.String()))
+		}
+		return "rules: [" + strings.Join(rules, "")
+	}
+	bad := strings.Replace(badRoute("app", ""), "rules: [", filling("X", 45), 1)
+	bad = strings.Replace(bad, "rules: [", filling("Host", 30), 1)
+	good := strings.Replace(goodTeam, "rules: [", filling("X", 60), 1)
+	c := newCluster(t, sharedGateway, bad, good)
+	if view := c.viewOf("bad"); !strings.Contains(view, "configuration is full") {
+		t.Errorf("the larger team is not evicted:\n%.3000s", view)
 	}
 }

@@ -24,15 +24,19 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 	}
 	g.checkSettingNames()
 	g.boundLimits()
-	g.recheckInvalidRoutes(check)
 	for {
 		d := g.render(g.bindings)
-		files := d.bundle()
+		files := maps.Clone(d.files)
+		files[bundle.Main] = d.Text()
 		if load(files, d.weight()) > 1 {
 			if !d.evict() {
 				g.refusal = problemf(gatewayv1.GatewayReasonInvalidParameters, "the parameters alone are too large for a Secret")
 				return
 			}
+			continue
+		}
+		// This follows eviction, so that a route's status can't decide who is evicted.
+		if hasBlamed := g.recheckInvalidRoutes(check); hasBlamed {
 			continue
 		}
 		faults := check(files[bundle.Main])
@@ -51,13 +55,6 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 			return
 		}
 	}
-}
-
-// bundle returns the configuration file and its certificates.
-func (d *draft) bundle() bundle.Files {
-	files := maps.Clone(d.files)
-	files[bundle.Main] = d.Text()
-	return files
 }
 
 func (d *draft) backendNamespaces() []string {
